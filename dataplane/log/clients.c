@@ -255,6 +255,8 @@ static void answered(struct broker_exchange *exchange)
         finish_ask(ask);
         return;
     }
+    if (exchange->request.header.api == KAFKA_FETCH)
+        client->fetch_cursor = exchange->fetch_cursor;
     if (exchange->output.piece_count > CONNECTION_PIECES) {
         ask->many_lent = malloc(exchange->output.piece_count * sizeof(*ask->many_lent));
         exchange->output.failed |= !ask->many_lent;
@@ -364,6 +366,7 @@ static void ask_broker(struct client *client, struct ask *ask)
     if (ask->exchange.request.header.api == KAFKA_FETCH)
         count_consumer(client, ask->account);
     ask->exchange.intake = ask->intake;
+    ask->exchange.fetch_cursor = client->fetch_cursor;
     memcpy(ask->host, client->host, sizeof(ask->host));
     memcpy(ask->local_host, client->local_host, sizeof(ask->local_host));
     ask->exchange.client_host = span_of_string(ask->host);

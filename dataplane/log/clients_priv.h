@@ -59,6 +59,7 @@ struct client {
     bool was_throttled;       // that request has waited
     uint64_t muted_until_ns;  // the end of the pause after its last Produce; 0: it has sent none
     struct account *consumer; // held: the account that counts this connection as a consumer
+    uint32_t fetch_cursor;    // see struct broker_exchange
     struct login login;
     bool is_fast;    // the start of its last large request arrived quickly
     bool is_revoked; // a reload has ended its identity: it is closed at once

@@ -110,6 +110,9 @@ struct broker_exchange {
     bool is_local;                // the client is weirctl: see fetch_check.c
     struct intake *intake;        // that has received the request, or NULL; likewise
     struct kafka_arena arena;     // what is left of the request's
+    // The partition that a Fetch serves first, or 0 for the request's order. The broker updates it,
+    // and the caller passes it to the connection's next Fetch.
+    uint32_t fetch_cursor;
     // -----
     struct kafka_output output;
     int16_t unreported; // an error of a Produce with acks=0: the caller closes the connection

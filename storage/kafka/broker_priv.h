@@ -87,6 +87,9 @@ void lending_leave(struct lending *lending);
 // have taken it before they are cut off.
 uint32_t lending_most(const struct lending *lending);
 
+// Returns true if responses hold half of the memory that they may.
+bool lending_is_scarce(const struct lending *lending);
+
 // Keeps what was read until lending_end(). False: that is more than answers may, and it is ended.
 bool lending_begin(struct lending *lending, struct spool_read *read);
 void lending_end(struct lending *lending, struct spool_read *read);
@@ -235,11 +238,15 @@ void fetch_check(struct broker_exchange *exchange, struct kafka_fetch_response_p
 struct aborted_list {
     struct kafka_fetch_aborted_transaction *items;
     uint32_t capacity;
+    uint32_t count, unended; // the last `unended` items have no marker so far
 };
 
-// Lists the aborted transactions of a read that has just ended. Returns false without memory.
+// Adds the aborted transactions of a read that has just ended. Returns false without memory.
 bool fetch_list_aborted(struct broker_exchange *exchange, const struct spool_read *read,
-                        struct aborted_list *list, struct kafka_fetch_response_partition *answer);
+                        struct aborted_list *list);
+
+// Lends the complete list to the response. NULL is an empty list.
+void fetch_report_aborted(struct aborted_list *list, struct kafka_fetch_response_partition *answer);
 
 void broker_produce(struct broker_exchange *exchange);
 void broker_produce_cancel(struct broker_exchange *exchange);

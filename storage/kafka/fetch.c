@@ -1,79 +1,42 @@
 // Fetch: what there is of each partition, in whole batches, sent from where it lies. Where that is
 // less than the consumer wants to have at once, it waits: what was appended to is looked at again,
 // and nothing else, until there is enough or the consumer's patience ends.
-#include "storage/kafka/broker_priv.h"
-#include "storage/log/isolation.h"
+#include <stdlib.h>
+
+#include "storage/kafka/fetch_priv.h"
 
 #define NAMES_BY_ID 13 // Fetch's first version that does
 
 #define CHECKED_MAX (2 << 20) // bytes decompressed for one response, while other clients wait
 
-struct fetch;
-
-struct part {
-    struct spool_read read;   // first
-    struct spool_watch watch; //
-    struct fetch *fetch;
-    const struct partition *partition; // as it was asked for: it may be gone
-    const struct kafka_fetch_request_topic *topic;
-    const struct kafka_fetch_request_partition *asked;
-    struct kafka_fetch_response_partition *answer;
-    struct part *next, *next_changed, *next_held;
-    struct span replacement; // for fetch_check()
-    struct aborted_list aborted;
-    uint32_t bytes; // that were found, or may be
-    bool changed;
-    bool has_backlog; // the partition has records after those that were read
-};
-
-struct fetch {
-    struct broker_exchange *exchange;
-    struct lending *lending; // the broker's, which may be gone before
-    struct kafka_fetch_response answer;
-    struct part *parts;   // the last one first, until the response is written
-    struct part **places; // by partition
-    uint64_t place_mask;
-    struct part *changed; // to be looked at
-    struct part *held;    // were looked at, and hold what was found
-    uint64_t bytes;       // of all parts
-    uint64_t bytes_max;
-    uint32_t under_way; // reads
-    uint32_t backlogs;  // parts with `has_backlog`
-    bool reading;       // they are being started
-    bool let_go;        // some hold nothing of what was found
-    bool failed;        // some part has an error
-    bool in_time;       // it may wait for more
-    struct timer patience;
-};
+// The wait of a consumer whose records found no memory. Without it, the consumer would spin.
+#define WITHHELD_WAIT_NS (50ull * NANOSECONDS_PER_MILLISECOND)
 
 static void look(struct fetch *fetch);
 
-static bool reads_committed(const struct fetch *fetch)
-{
-    return fetch->exchange->request.fetch->isolation_level == BROKER_READ_COMMITTED;
-}
-
 // Only the first partition with records may exceed a size limit (KIP-74). Reads run concurrently
-// and each returns at least one batch, so the limits are applied here, in the request's order.
+// and each returns at least one batch, so the limits are applied here. The client's next fetch
+// begins with the first partition that had to give way to others.
 static void apply_limits(struct fetch *fetch)
 {
-    struct part *part = fetch->parts, *next;
-    for (fetch->parts = NULL; part; part = next) {
-        next = part->next;
-        part->next = fetch->parts;
-        fetch->parts = part;
-    }
-    int64_t left = fetch->exchange->request.fetch->max_bytes;
-    fetch->bytes = 0;
-    for (part = fetch->parts; part; part = part->next) {
+    struct broker_exchange *exchange = fetch->exchange;
+    int64_t sum = 0;
+    exchange->fetch_cursor = 0;
+    for (uint32_t i = 0; i < fetch->part_count; i++) {
+        struct part *part = fetch->parts[i];
         int64_t bytes = part->bytes;
-        if (fetch->bytes > 0 && (bytes > left || bytes > part->asked->max_bytes)) {
-            lending_end(fetch->lending, &part->read);
-            continue;
-        }
-        left -= bytes;
-        fetch->bytes += part->bytes;
+        bool exceeds =
+            sum > 0 && bytes > 0 &&
+            (sum + bytes > exchange->request.fetch->max_bytes || bytes > part->asked->max_bytes);
+        if (exchange->fetch_cursor == 0 && sum > 0 &&
+            (exceeds || (part->has_backlog && (bytes == 0 || part->is_cut_short))))
+            exchange->fetch_cursor = part->life;
+        if (exceeds)
+            fetch_release(part);
+        else
+            sum += bytes;
     }
+    fetch->bytes = (uint64_t)sum;
 }
 
 static uint64_t find_allowance(const struct broker_exchange *exchange)
@@ -108,15 +71,13 @@ static void answer(struct fetch *fetch)
             broker_count_error(broker, topic->partitions.items[k].error_code);
     }
     int64_t budget = CHECKED_MAX;
-    for (struct part *part = fetch->parts; part; part = part->next) {
+    for (uint32_t i = 0; i < fetch->part_count; i++) {
+        struct part *part = fetch->parts[i];
         spool_unwatch(&part->watch);
-        part->answer->records.items = part->read.pieces;
-        part->answer->records.count = part->read.count;
+        fetch_collect(part);
         if (fetch->exchange->is_local)
             fetch_check(fetch->exchange, part->answer, &part->replacement, &budget);
-        if (part->read.count == 0)
-            part->answer->aborted_transactions.count = 0;
-        pieces += 2 * part->read.count;
+        pieces += 2 * part->answer->records.count;
     }
     broker_answer(fetch->exchange, &fetch->answer, pieces);
 }
@@ -134,7 +95,7 @@ static void watched(struct spool_watch *watch)
 {
     struct part *part = (struct part *)((uint8_t *)watch - offsetof(struct part, watch));
     add_changed(part);
-    if (part->fetch->under_way == 0 && !part->fetch->reading)
+    if (part->fetch->under_way == 0)
         look(part->fetch);
 }
 
@@ -144,7 +105,7 @@ static void let_go(struct fetch *fetch)
     struct part *part;
     while ((part = fetch->held)) {
         fetch->held = part->next_held;
-        lending_end(fetch->lending, &part->read);
+        fetch_release(part);
         fetch->let_go |= part->bytes > 0;
     }
 }
@@ -154,14 +115,21 @@ static void let_go(struct fetch *fetch)
 static void judge(struct fetch *fetch)
 {
     int32_t wanted = fetch->exchange->request.fetch->min_bytes;
-    bool enough = wanted <= 0 || fetch->bytes >= (uint64_t)wanted || fetch->backlogs > 0;
+    bool enough = wanted <= 0 || fetch->bytes >= (uint64_t)wanted ||
+                  (fetch->backlogs > 0 && fetch->bytes > 0);
     bool ends = enough || !fetch->in_time || fetch->failed;
     if (ends && !fetch->let_go)
         return answer(fetch);
     let_go(fetch);
-    for (struct part *part = fetch->parts; ends && part; part = part->next)
-        if (part->bytes > 0)
-            add_changed(part);
+    const struct broker *broker = fetch->exchange->broker;
+    uint64_t retry_ns = broker_quota_now_ns(broker) + WITHHELD_WAIT_NS;
+    if (!ends && fetch->backlogs > 0 && retry_ns < fetch->deadline_ns) {
+        fetch->deadline_ns = retry_ns;
+        timer_start(broker->options.timers, &fetch->patience, retry_ns);
+    }
+    for (uint32_t i = 0; ends && i < fetch->part_count; i++)
+        if (fetch->parts[i]->bytes > 0 || fetch->parts[i]->has_backlog)
+            add_changed(fetch->parts[i]);
     fetch->let_go &= !ends;
     if (ends || fetch->changed)
         look(fetch);
@@ -172,61 +140,6 @@ static void out_of_patience(struct timer *timer, uint64_t now_ns, void *context)
     struct fetch *fetch = (struct fetch *)((uint8_t *)timer - offsetof(struct fetch, patience));
     fetch->in_time = false;
     if (fetch->under_way == 0)
-        judge(fetch);
-}
-
-static void set_bytes(struct part *part, uint32_t bytes)
-{
-    part->fetch->bytes += bytes;
-    part->fetch->bytes -= part->bytes;
-    part->bytes = bytes;
-}
-
-static void set_backlog(struct part *part, bool has_backlog)
-{
-    part->fetch->backlogs += (uint32_t)has_backlog - part->has_backlog;
-    part->has_backlog = has_backlog;
-}
-
-// Returns the offset after the last batch of a read that found records.
-static uint64_t offset_after(const struct spool_read *read)
-{
-    const struct span *piece = &read->pieces[read->count - 1];
-    const uint8_t *last = piece->data;
-    while (last + batch_size_at(last) < piece->data + piece->size)
-        last += batch_size_at(last);
-    return batch_next_offset_at(last);
-}
-
-// Where there is no memory to read into just now, there is nothing just now; nor is there where
-// others' answers have it.
-static void end_read(struct part *part, enum error error)
-{
-    uint64_t bytes = 0;
-    int64_t end = part->answer->high_watermark;
-    if (reads_committed(part->fetch)) {
-        end = part->answer->last_stable_offset;
-        isolation_cut_read(&part->read);
-        if (!fetch_list_aborted(part->fetch->exchange, &part->read, &part->aborted, part->answer))
-            spool_read_end(&part->read);
-    }
-    if (!lending_begin(part->fetch->lending, &part->read))
-        part->fetch->exchange->broker->figures.withheld++;
-    for (uint32_t i = 0; i < part->read.count; i++)
-        bytes += part->read.pieces[i].size;
-    set_bytes(part, (uint32_t)bytes);
-    if (bytes > 0 && (int64_t)bytes < part->fetch->exchange->request.fetch->min_bytes)
-        set_backlog(part, offset_after(&part->read) < (uint64_t)end);
-    part->answer->error_code = error == ERROR_FULL ? KAFKA_ERROR_NONE : kafka_error_of(error);
-    part->fetch->failed |= part->answer->error_code != KAFKA_ERROR_NONE;
-}
-
-static void read_done(struct spool_read *read, enum error error)
-{
-    struct part *part = (struct part *)read;
-    struct fetch *fetch = part->fetch;
-    end_read(part, error);
-    if (--fetch->under_way == 0 && !fetch->reading)
         judge(fetch);
 }
 
@@ -252,63 +165,34 @@ static struct partition *find_partition(const struct broker_exchange *exchange,
     return spool_partition(spool, name, (uint32_t)index);
 }
 
-// Starts to read one partition, which is watched from before that on: it may be gone meanwhile.
-static void read_part(struct part *part)
+// Queues one partition, which is watched from before its reads on: it may be gone meanwhile.
+static void begin_part(struct part *part)
 {
     struct fetch *fetch = part->fetch;
-    struct spool *spool = fetch->exchange->broker->options.spool;
-    struct partition *partition =
-        find_partition(fetch->exchange, part->topic, part->asked->index, part->answer);
-    set_bytes(part, 0);
-    set_backlog(part, false);
     spool_unwatch(&part->watch);
-    fetch->failed |= !partition;
-    if (!partition)
-        return;
-    struct spool_offsets offsets = spool_offsets(partition);
-    uint32_t size = part->asked->max_bytes > 0 ? (uint32_t)part->asked->max_bytes : 0;
-    enum error error;
-    part->answer->high_watermark = (int64_t)offsets.next;
-    part->answer->last_stable_offset = (int64_t)offsets.stable;
-    part->answer->log_start_offset = (int64_t)offsets.first;
-    part->answer->error_code = broker_check_epoch(part->asked->current_leader_epoch);
-    if (part->answer->error_code) {
-        fetch->failed = true;
-        return;
+    part->partition =
+        find_partition(fetch->exchange, part->topic, part->asked->index, part->answer);
+    if (part->partition) {
+        part->life = spool_partition_life(part->partition);
+        part->answer->error_code = broker_check_epoch(part->asked->current_leader_epoch);
+        part->watch.called = watched;
+        spool_watch(part->partition, &part->watch);
     }
-    if (reads_committed(fetch)) // the list is empty rather than null
-        part->answer->aborted_transactions.items = &kafka_fetch_aborted_transaction_default;
-    part->read.done = read_done;
-    part->watch.called = watched;
-    spool_watch(partition, &part->watch);
-    uint64_t offset = (uint64_t)part->asked->fetch_offset;
-    part->answer->aborted_transactions.count = 0;
-    // An offset that is assigned but not yet visible is in range.
-    uint64_t end = reads_committed(fetch) ? offsets.stable : offsets.next;
-    if (fetch->bytes >= fetch->bytes_max || (offset >= end && offset <= offsets.appended))
-        return;
-    uint64_t left = fetch->bytes_max - fetch->bytes;
-    size = size < left ? size : (uint32_t)left;
-    if (spool_read_shared(spool, partition, offset, size, &part->read, &error))
-        return end_read(part, error);
-    set_bytes(part, size);
-    fetch->under_way++;
+    fetch->failed |= part->answer->error_code != KAFKA_ERROR_NONE;
+    fetch_queue(part);
 }
 
 static void look(struct fetch *fetch)
 {
     struct part *part;
-    fetch->reading = true;
     while ((part = fetch->changed)) {
         fetch->changed = part->next_changed;
         part->changed = false;
         part->next_held = fetch->held;
         fetch->held = part;
-        read_part(part);
+        begin_part(part);
     }
-    fetch->reading = false;
-    if (fetch->under_way == 0)
-        judge(fetch);
+    fetch_read(fetch);
 }
 
 // Where a partition's part is named, or will be: all places are found by the partition's address,
@@ -357,10 +241,18 @@ static bool prepare_topic(struct fetch *fetch, const struct kafka_fetch_request_
                               .topic = topic,
                               .asked = asked,
                               .answer = told,
-                              .next = fetch->parts};
-        fetch->parts = *place = part;
+                              .life = spool_partition_life(partition)};
+        fetch->parts[fetch->part_count++] = *place = part;
     }
     return true;
+}
+
+// Orders the partitions in a circle that begins at the cursor, whatever the request's order.
+static int by_turn(const void *one, const void *other)
+{
+    const struct part *a = *(struct part *const *)one, *b = *(struct part *const *)other;
+    uint32_t cursor = a->fetch->exchange->fetch_cursor;
+    return (a->life - cursor > b->life - cursor) - (a->life - cursor < b->life - cursor);
 }
 
 static bool prepare(struct fetch *fetch)
@@ -375,11 +267,14 @@ static bool prepare(struct fetch *fetch)
     while (fetch->place_mask < 2 * count)
         fetch->place_mask = 2 * fetch->place_mask + 1;
     fetch->places = broker_take(exchange, (fetch->place_mask + 1) * sizeof(struct part *));
-    if (!topics || !fetch->places)
+    fetch->parts = broker_take(exchange, count * sizeof(struct part *));
+    if (!topics || !fetch->places || !fetch->parts)
         return false;
     for (uint32_t i = 0; i < request->topics.count; i++)
         if (!prepare_topic(fetch, &request->topics.items[i], &topics[i]))
             return false;
+    if (exchange->fetch_cursor)
+        qsort(fetch->parts, fetch->part_count, sizeof(struct part *), by_turn);
     fetch->answer.topics.items = topics;
     fetch->answer.topics.count = request->topics.count;
     return true;
@@ -420,18 +315,20 @@ void broker_fetch(struct broker_exchange *exchange)
     if (!fetch)
         return broker_fail(exchange);
     fetch->exchange = exchange;
+    fetch->reads_ended = judge;
     fetch->lending = exchange->broker->lending;
     fetch->bytes_max = find_most(fetch);
     if (!prepare(fetch))
         return broker_fail(exchange);
     exchange->state = fetch;
     timer_init(&fetch->patience, out_of_patience);
-    fetch->in_time = patience_ms > 0 && fetch->parts;
+    fetch->in_time = patience_ms > 0 && fetch->part_count > 0;
+    fetch->deadline_ns =
+        exchange->broker->now_ns + (uint64_t)patience_ms * NANOSECONDS_PER_MILLISECOND;
     if (fetch->in_time)
-        timer_start(timers, &fetch->patience,
-                    exchange->broker->now_ns + (uint64_t)patience_ms * NANOSECONDS_PER_MILLISECOND);
-    for (struct part *part = fetch->parts; part; part = part->next)
-        add_changed(part);
+        timer_start(timers, &fetch->patience, fetch->deadline_ns);
+    for (uint32_t i = 0; i < fetch->part_count; i++)
+        add_changed(fetch->parts[i]);
     look(fetch);
 }
 
@@ -447,8 +344,8 @@ void broker_fetch_cancel(struct broker_exchange *exchange)
 void broker_fetch_end(struct broker_exchange *exchange)
 {
     const struct fetch *fetch = exchange->state;
-    for (struct part *part = fetch ? fetch->parts : NULL; part; part = part->next) {
-        spool_unwatch(&part->watch);
-        lending_end(fetch->lending, &part->read);
+    for (uint32_t i = 0; fetch && i < fetch->part_count; i++) {
+        spool_unwatch(&fetch->parts[i]->watch);
+        fetch_release(fetch->parts[i]);
     }
 }

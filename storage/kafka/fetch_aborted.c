@@ -12,45 +12,39 @@
 
 #define CAPACITY_MIN 16u
 
-// The list has the transactions whose marker was seen, and then the `unended` ones.
-struct walk {
-    struct broker_exchange *exchange;
-    struct aborted_list *list;
-    uint32_t count, unended;
-};
-
-static bool grow(struct walk *walk)
+static bool grow(struct broker_exchange *exchange, struct aborted_list *list)
 {
-    struct aborted_list *list = walk->list;
     uint32_t capacity = list->capacity ? 2 * list->capacity : CAPACITY_MIN;
     struct kafka_fetch_aborted_transaction *items =
-        broker_take(walk->exchange, capacity * sizeof(*items));
+        broker_take(exchange, capacity * sizeof(*items));
     if (!items)
         return false;
-    if (walk->count > 0)
-        memcpy(items, list->items, walk->count * sizeof(*items));
-    *list = (struct aborted_list){items, capacity};
+    if (list->count > 0)
+        memcpy(items, list->items, list->count * sizeof(*items));
+    list->items = items;
+    list->capacity = capacity;
     return true;
 }
 
 // Takes an aborted batch or an abort marker. Clients expect an entry for a marker alone, too.
-static bool add_batch(struct walk *walk, const struct batch *batch)
+static bool add_batch(struct broker_exchange *exchange, struct aborted_list *list,
+                      const struct batch *batch)
 {
-    uint32_t first = walk->count - walk->unended, at = first;
-    while (at < walk->count && walk->list->items[at].producer_id != batch->producer_id)
+    uint32_t first = list->count - list->unended, at = first;
+    while (at < list->count && list->items[at].producer_id != batch->producer_id)
         at++;
-    if (at == walk->count) {
-        if (walk->count == walk->list->capacity && !grow(walk))
+    if (at == list->count) {
+        if (list->count == list->capacity && !grow(exchange, list))
             return false;
-        walk->list->items[walk->count++] =
+        list->items[list->count++] =
             (struct kafka_fetch_aborted_transaction){batch->producer_id, batch->base_offset};
-        walk->unended++;
+        list->unended++;
     }
     if (batch->attributes & BATCH_CONTROL) {
-        struct kafka_fetch_aborted_transaction *items = walk->list->items, ended = items[at];
+        struct kafka_fetch_aborted_transaction *items = list->items, ended = items[at];
         items[at] = items[first];
         items[first] = ended;
-        walk->unended--;
+        list->unended--;
     }
     return true;
 }
@@ -62,23 +56,27 @@ static int by_offset(const void *one, const void *other)
 }
 
 bool fetch_list_aborted(struct broker_exchange *exchange, const struct spool_read *read,
-                        struct aborted_list *list, struct kafka_fetch_response_partition *answer)
+                        struct aborted_list *list)
 {
-    struct walk walk = {.exchange = exchange, .list = list};
-    if (read->count == 0 || isolation_aborted(read->spool)->count == 0)
+    if (read->count == 0 || (isolation_aborted(read->spool)->count == 0 && list->count == 0))
         return true;
     for (const struct span *piece = read->pieces; piece < read->pieces + read->count; piece++)
         for (size_t at = 0; at < piece->size; at += batch_size_at(piece->data + at)) {
             const struct batch batch = batch_header_at(piece->data + at);
             if ((isolation_is_aborted(read->spool, read->partition, &batch) ||
                  marker_is_abort(&batch)) &&
-                !add_batch(&walk, &batch))
+                !add_batch(exchange, list, &batch))
                 return false;
         }
-    if (walk.count > 0) {
-        qsort(list->items, walk.count, sizeof(*list->items), by_offset);
-        answer->aborted_transactions.items = list->items;
-    }
-    answer->aborted_transactions.count = walk.count;
     return true;
+}
+
+void fetch_report_aborted(struct aborted_list *list, struct kafka_fetch_response_partition *answer)
+{
+    answer->aborted_transactions.items = &kafka_fetch_aborted_transaction_default; // not null
+    if (!list || list->count == 0)
+        return;
+    qsort(list->items, list->count, sizeof(*list->items), by_offset);
+    answer->aborted_transactions.items = list->items;
+    answer->aborted_transactions.count = list->count;
 }

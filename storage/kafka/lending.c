@@ -47,6 +47,11 @@ uint32_t lending_most(const struct lending *lending)
     return most < INT32_MAX ? (uint32_t)most : INT32_MAX;
 }
 
+bool lending_is_scarce(const struct lending *lending)
+{
+    return lending->chunks > lending->chunks_max / 2;
+}
+
 // Of all memory that a read has: 1 use more, or -1.
 static void count(struct lending *lending, const struct spool_read *read, int32_t by)
 {

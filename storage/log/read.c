@@ -484,6 +484,35 @@ void read_drop_last(struct spool_read *read)
     extent_release(extent);
 }
 
+void spool_read_limit(struct spool_read *read, uint32_t size_max)
+{
+    uint32_t count = 0;
+    for (struct span *piece = read->pieces; piece < read->pieces + read->count; piece++) {
+        uint32_t size = whole_batches(piece->data, (uint32_t)piece->size, size_max, false);
+        size_max = size < piece->size ? 0 : size_max - size;
+        piece->size = size;
+        count += size > 0;
+    }
+    while (read->count > count)
+        read_drop_last(read);
+}
+
+uint32_t spool_bytes_after(struct spool *spool, const struct partition *partition, uint64_t offset,
+                           uint32_t max)
+{
+    const struct hint *hint = hint_of(spool, partition, offset);
+    uint64_t bytes = 0;
+    for (uint32_t i = find_segment(spool, partition, offset);
+         i < partition->segment_count && bytes < max; i++) {
+        uint32_t number = partition_segment(partition, i);
+        const struct segment *segment = &spool->directory.segments[number];
+        bool is_known =
+            hint->offset == offset && hint->segment == number && hint->mark == segment->mark;
+        bytes += segment->used - (is_known ? hint->at : 0);
+    }
+    return (uint32_t)MIN(bytes, max);
+}
+
 void spool_read_end(struct spool_read *read)
 {
     while (read->count > 0)

@@ -196,6 +196,11 @@ struct partition *spool_partition_by_id(const struct spool *spool, const uint8_t
     return partition_of(spool, spool_find_topic_id(spool, topic_id), index);
 }
 
+uint32_t spool_partition_life(const struct partition *partition)
+{
+    return partition->life;
+}
+
 struct spool_offsets spool_offsets(const struct partition *partition)
 {
     uint64_t stable = partition->visible_offset;

@@ -200,6 +200,10 @@ struct partition *spool_partition(const struct spool *spool, struct span topic, 
 struct partition *spool_partition_by_id(const struct spool *spool, const uint8_t topic_id[16],
                                         uint32_t index);
 
+// Returns a number that no other partition has had since the log was opened. It may be called on a
+// deleted partition, and then returns another number.
+uint32_t spool_partition_life(const struct partition *partition);
+
 struct spool_offsets {
     uint64_t first, next; // what consumers may see begins and ends there
     uint64_t bytes;       // that it takes of the disk
@@ -358,6 +362,13 @@ struct spool_read {
 bool spool_read(struct spool *spool, struct partition *partition, uint64_t offset,
                 uint32_t size_max, struct spool_read *read, enum error *error);
 void spool_read_end(struct spool_read *read);
+
+// Releases the batches of a finished read that end after its first `size_max` bytes.
+void spool_read_limit(struct spool_read *read, uint32_t size_max);
+
+// Returns an upper bound for the bytes from `offset` on, but at most `max`. It reads nothing.
+uint32_t spool_bytes_after(struct spool *spool, const struct partition *partition, uint64_t offset,
+                           uint32_t max);
 
 // Like spool_read(), but shares disk reads with other callers, and reads ahead. `rotten` is not
 // set.

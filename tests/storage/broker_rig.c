@@ -39,6 +39,7 @@ int rig_setup(void **state)
     const struct spool_topic topic = broker_topic_defaults(span_of_string("t"), 1);
     small_log_open(&rig.log, DISK_SIZE, &topic);
     rig.principal = NULL;
+    rig.fetch_cursor = 0;
     start_broker(&rig);
     *state = &rig;
     return 0;
@@ -92,6 +93,7 @@ const void *rig_ask(struct broker_rig *rig, enum kafka_api api, int16_t version,
         .user = &user,
         .request = {.header = {.api = api, .version = version}, .produce = request},
         .principal = rig->principal,
+        .fetch_cursor = rig->fetch_cursor,
         .arena = {(uint8_t *)arena, sizeof(arena)},
         .client_host = span_of_string("192.0.2.9"),
         .local_host = span_of_string("192.0.2.7")};

@@ -15,8 +15,9 @@ struct broker_rig {
     struct broker *broker;
     struct principal *principal; // of the requests; NULL: all rights
     uint64_t now_ns;
-    uint64_t waited_ms; // for the last response
-    int16_t unreported; // of the last exchange
+    uint64_t waited_ms;    // for the last response
+    uint32_t fetch_cursor; // for the next requests
+    int16_t unreported;    // of the last exchange
     bool answered;
 };
 

@@ -277,6 +277,99 @@ static void an_offset_whose_append_is_in_flight_is_in_range(void **state)
     assert_int_equal(ASK(FETCH, fetch, 11, .topics = {&topic, 1})->PARTITION->error_code, 0);
 }
 
+static void restart_with_more_memory(struct broker_rig *rig)
+{
+    rig->log.memory_size = 64u << 20;
+    rig_restart(rig);
+}
+
+static void a_cold_fetch_reads_every_partition(void **state)
+{
+    struct broker_rig *rig = *state;
+    struct kafka_fetch_request_partition partitions[80];
+    rig_create(rig, "n", COUNT_OF(partitions), "");
+    for (int32_t i = 0; i < (int32_t)COUNT_OF(partitions); i++) {
+        fill(rig, "n", i, 3);
+        partitions[i] = (struct kafka_fetch_request_partition){
+            .index = i, .fetch_offset = 2, .max_bytes = 1 << 20};
+    }
+    for (int32_t lacks = 0; lacks < 2; lacks++) {
+        const struct kafka_fetch_request request = {
+            .max_wait_ms = WAIT_MS, .min_bytes = lacks ? 1700000 : 1600000, .max_bytes = 50 << 20};
+        restart_with_more_memory(rig);
+        const struct kafka_fetch_response_partition *got =
+            fetch(rig, "n", request, partitions, COUNT_OF(partitions));
+        assert_int_equal(rig->waited_ms > 0, lacks);
+        for (size_t i = 0; i < COUNT_OF(partitions); i++)
+            assert_int_equal(batches_of(&got[i]), 1);
+    }
+}
+
+static void a_response_fills_its_limit_and_no_more(void **state)
+{
+    struct broker_rig *rig = *state;
+    restart_with_more_memory(rig);
+    fill(rig, "t", 0, 120);
+    for (int round = 0; round < 4; round++) { // each limit from memory, then from the disk
+        const struct kafka_fetch_request request = {.max_bytes = round % 2 ? 1 << 20 : INT32_MAX};
+        struct kafka_fetch_request_partition partition = {
+            .fetch_offset = 5, .max_bytes = round % 2 ? INT32_MAX : 1 << 20};
+        if (round >= 2)
+            rig_restart(rig);
+        for (int i = 0; i < 2; i++) {
+            struct cursor cursor =
+                cursor_of(fetch(rig, "t", request, &partition, 1)->records.items[0]);
+            assert_in_range(cursor_left(&cursor), 31 << 15, 1 << 20);
+            for (struct batch batch; batch_read(&cursor, &batch) == BATCH_OK;)
+                assert_int_equal(batch.base_offset, partition.fetch_offset++);
+        }
+    }
+}
+
+static void every_partition_gets_its_turn(void **state)
+{
+    static const struct {
+        int32_t partition_max, response_max;
+        size_t share; // batches
+    } cases[] = {{100, 1 << 20, 1}, {1 << 20, 50000, 2}, {61000, 90000, 3}};
+    struct broker_rig *rig = *state;
+    rig_create(rig, "n", 4, "");
+    for (int32_t i = 0; i < 4; i++)
+        fill(rig, "n", i, 5);
+    restart_with_more_memory(rig);
+    for (uint32_t k = 0; k < 4 * COUNT_OF(cases); k++) { // the client rotates its list by k
+        const struct kafka_fetch_request request = {.max_bytes = cases[k / 4].response_max};
+        struct kafka_fetch_request_partition partitions[4];
+        uint32_t served = 0;
+        for (uint32_t round = 0; round < 4; round++) {
+            for (uint32_t i = 0; i < 4; i++)
+                partitions[i] =
+                    (struct kafka_fetch_request_partition){.index = (int32_t)((i + round * k) % 4),
+                                                           .max_bytes = cases[k / 4].partition_max};
+            const struct kafka_fetch_response_partition *got =
+                fetch(rig, "n", request, partitions, 4);
+            rig->fetch_cursor = rig->exchange.fetch_cursor;
+            for (uint32_t i = 0; i < 4; i++)
+                served |= (uint32_t)(batches_of(&got[i]) == cases[k / 4].share) << got[i].index;
+        }
+        assert_int_equal(served, 0xf);
+    }
+}
+
+static void a_fetch_without_memory_pauses_briefly(void **state)
+{
+    struct broker_rig *rig = *state;
+    const struct kafka_fetch_request request = {
+        .max_wait_ms = WAIT_MS, .min_bytes = 1, .max_bytes = 1 << 20};
+    const struct kafka_fetch_request_partition partition = {.max_bytes = 1 << 20};
+    fill(rig, "t", 0, 1);
+    rig_restart(rig);
+    for (uint8_t *memory; spool_reserve(rig->log.spool, sizeof(filler), &memory);)
+        ;
+    assert_int_equal(batches_of(fetch(rig, "t", request, &partition, 1)), 0);
+    assert_in_range(rig->waited_ms, 10, WAIT_MS / 5);
+}
+
 int main(void)
 {
 #define WITH_RIG(test) cmocka_unit_test_setup_teardown(test, rig_setup, rig_teardown)
@@ -292,6 +385,10 @@ int main(void)
         WITH_RIG(list_offsets_finds_the_highest_timestamp),
         WITH_RIG(list_offsets_stays_above_the_log_start),
         WITH_RIG(an_epoch_that_never_existed_has_no_end),
+        WITH_RIG(a_cold_fetch_reads_every_partition),
+        WITH_RIG(a_response_fills_its_limit_and_no_more),
+        WITH_RIG(every_partition_gets_its_turn),
+        WITH_RIG(a_fetch_without_memory_pauses_briefly),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

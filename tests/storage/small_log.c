@@ -30,7 +30,7 @@ void small_log_read_ended(struct spool_read *read, enum error error)
 
 static void open_spool(struct small_log *log)
 {
-    struct spool_options options = {.memory = 4u << 20,
+    struct spool_options options = {.memory = log->memory_size ? log->memory_size : 4u << 20,
                                     .journal_size = 512u << 10,
                                     .segment_size = SMALL_LOG_SEGMENT,
                                     .now_ms = log->now_ms,

@@ -14,8 +14,9 @@ struct small_log {
     struct spool *spool;
     struct compressor *compressor;
     uint8_t *memory, *packed; // of a batch
-    uint64_t (*now_ms)(void); // these two are options of the log after the next restart
+    uint64_t (*now_ms)(void); // these three are options of the log after the next restart
     uint64_t flush_ms;
+    uint64_t memory_size; // bytes; 0: 4 MiB
 };
 
 // The settings of a topic without a retention limit.

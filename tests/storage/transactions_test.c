@@ -723,6 +723,40 @@ static void an_id_needs_the_right_to_read_a_group_of_its_name(void **state)
     assert_int_equal(add(&session, t), KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED);
 }
 
+// Without its marker, the aborted batch of the first read would hide the committed one.
+static void a_response_ends_where_compaction_has_removed_a_marker(void **state)
+{
+    configure("cleanup.policy=compact");
+    struct session one = open_session("one");
+    assert_false(add(&one, t) || produce(&one, "a1", LARGE) || produce(NULL, "x1", LARGE) ||
+                 produce(NULL, "y1", LARGE) || end(&one, false));
+    write_record(&one, "b1");
+    assert_false(end(&one, true) || produce(NULL, "z1", LARGE) || produce(NULL, "w1", LARGE));
+    rig->log.memory_size = 64u << 20;
+    rig_restart(rig);
+    assert_string_equal(fetch(1, 0), "!a1 x1 y1 A b1 C z1 w1");
+    rig_restart(rig);
+    small_log_settle(&rig->log);
+    const struct kafka_fetch_request request = {
+        .max_bytes = 1 << 20,
+        .isolation_level = 1,
+        .topics = ONE(fetch_request_topic, t,
+                      .partitions = ONE(fetch_request_partition, .max_bytes = 1 << 20))};
+    rig->exchange = (struct broker_exchange){
+        .user = rig->exchange.user,
+        .request = {.header = {.api = KAFKA_FETCH, .version = 12}, .fetch = &request}};
+    broker_ask(rig->broker, &rig->exchange, rig->now_ns);
+    struct disk *disk = rig->log.disk;
+    assert_true(disk_step(disk) && disk->waiting_count == 1);
+    const struct disk_operation second_read = disk->waiting[--disk->waiting_count];
+    clean();
+    disk->waiting[disk->waiting_count++] = second_read;
+    small_log_settle(&rig->log);
+    assert_int_equal(broker_figures(rig->broker).fetched_bytes / LARGE, 2);
+    broker_end(&rig->exchange);
+    assert_string_equal(fetch(1, 0), "x1 y1 b1 z1 w1");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -752,6 +786,7 @@ int main(void)
         TEST(transactions_are_listed_and_described),
         TEST(producers_are_described),
         TEST(an_id_needs_the_right_to_read_a_group_of_its_name),
+        TEST(a_response_ends_where_compaction_has_removed_a_marker),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

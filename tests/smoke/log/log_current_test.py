@@ -2,8 +2,10 @@
 
 import json
 import os
+import struct
 
 import harness
+import kafka_wire
 from broker import BROKER, PORT, BrokerTest, configuration
 from lab import find_program
 
@@ -74,6 +76,17 @@ class Current(BrokerTest):
     def test_a_configured_host_is_advertised(self):
         self.start_broker(address=f"0.0.0.0:{PORT}", host="127.0.0.5:19092")
         self.assertEqual(["127.0.0.5:19092"], self.advertised("127.0.0.9"))
+
+    def test_partitions_take_turns_on_each_connection(self):
+        self.start_broker().ctl("topic", "create", "wide", "--partitions", "3")
+        clients = [kafka_wire.Client(self, self.here, ("127.0.0.1", PORT)) for _ in range(3)]
+        batches = [kafka_wire.batch(1000, seed) for seed in range(3)]
+        clients[0].produce("wide", batches)
+        for expected in batches * 2:
+            for client in clients:
+                client.send(kafka_wire.request(1, 4, struct.pack(">iiiib", -1, 0, 1, 1500, 0),
+                                               "wide", [struct.pack(">qi", 0, 1500)] * 3))
+                self.assertTrue(expected in client.response(), "another partition was served")
 
     def test_the_reason_for_a_refusal_is_logged(self):
         broker = self.start_broker()
