@@ -48,7 +48,7 @@ enum log_cut {
       "Pairs of group and topic without a lag series: over 1024 pairs, or names too long.")        \
     X(LOG_DISK, false, "weir_log_disk_bytes", STATS_GAUGE, 1, "Disk space for records.")           \
     X(LOG_DISK_USED, true, "weir_log_disk_used_bytes", STATS_GAUGE, 1,                             \
-      "Disk space used by topics, in whole segments.")                                             \
+      "Disk space in segments that cannot be dropped.")                                            \
     X(LOG_FAILED, true, "weir_log_failed", STATS_GAUGE, 1,                                         \
       "1 if the disk has failed; writes are then refused until a restart.")                        \
     X(LOG_ROTTEN, true, "weir_log_rotten_bytes_total", STATS_COUNTER, 1,                           \

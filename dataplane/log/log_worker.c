@@ -347,7 +347,8 @@ static void retain(struct log_worker *worker)
 {
     struct spool *spool = worker->spool;
     struct spool_space space = spool_space(spool);
-    if (space.bytes - space.used_bytes < space.bytes / SHORT_SHARE &&
+    if ((spool_awaits_retention(spool) ||
+         space.bytes - space.used_bytes < space.bytes / SHORT_SHARE) &&
         transfer_hold(worker->transfer))
         spool_retain(spool, clock_realtime_ms());
 }

@@ -241,7 +241,8 @@ static enum error restore_partition(struct transaction *transaction,
     joined->first_offset = (uint64_t)stored->first_offset;
     joined->end_offset = spool_offsets(partition).appended;
     joined->is_stored = true;
-    enum error error = isolation_open(partition, joined->first_offset);
+    enum error error =
+        isolation_open(transaction->transactions->spool, partition, joined->first_offset);
     joined->is_open = !error;
     return error;
 }

@@ -510,7 +510,7 @@ enum error transactions_admit(struct broker_exchange *exchange, const struct spo
         error = transaction_store(transaction);
     if (!error && !joined->is_open) {
         joined->first_offset = spool_offsets(partition).appended;
-        error = isolation_open(partition, joined->first_offset);
+        error = isolation_open(transaction->transactions->spool, partition, joined->first_offset);
         joined->is_open = !error;
     }
     if (!error || error == ERROR_FULL)

@@ -110,12 +110,11 @@ static bool is_dirty(const struct spool *spool, const struct partition *partitio
 }
 
 // The offsets topic needs no preview, because it has its own reserve to roll into.
-static bool needs_preview(const struct spool *spool, const struct partition *partition,
-                          uint64_t now_ms)
+static bool may_preview(const struct spool *spool, const struct partition *partition,
+                        uint64_t now_ms)
 {
-    if (!may_compact(partition, now_ms) || partition->preview_offset >= partition->visible_offset ||
-        now_ms - partition->preview_ms < PREVIEW_MS + partition->size / PREVIEW_RATE ||
-        space_available(spool, NULL) > 0 || partition == offsets_partition(spool))
+    if (!may_compact(partition, now_ms) || space_available(spool, NULL) > 0 ||
+        partition == offsets_partition(spool))
         return false;
     uint32_t closed = partition->segment_count - 1;
     const struct segment *open = segment_at(spool, partition, closed);
@@ -124,6 +123,23 @@ static bool needs_preview(const struct spool *spool, const struct partition *par
            age_ms(open, now_ms) >= partition->topic->settings.compaction_lag_min_ms &&
            segment_at(spool, partition, closed - 1)->clean &&
            count_cleanable(spool, partition, now_ms) == closed;
+}
+
+// Without new records, a preview can still remove the tombstones that have expired since the last.
+static bool needs_preview(const struct spool *spool, const struct partition *partition,
+                          uint64_t now_ms)
+{
+    uint64_t passed_ms = now_ms - partition->preview_ms;
+    return partition->topic && passed_ms >= PREVIEW_MS + partition->size / PREVIEW_RATE &&
+           (partition->preview_offset < partition->visible_offset ||
+            passed_ms > MAX(partition->topic->options.tombstone_ms, RETRY_MS)) &&
+           may_preview(spool, partition, now_ms);
+}
+
+bool compaction_awaits_preview(const struct spool *spool, const struct partition *partition)
+{
+    return partition->preview_offset < partition->next_offset &&
+           may_preview(spool, partition, spool->now_ms());
 }
 
 bool compaction_is_pending(const struct spool *spool, const struct partition *partition)

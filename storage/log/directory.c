@@ -70,6 +70,33 @@ static bool is_usable(const struct directory *directory, uint32_t number)
            number - directory->snapshot_first >= directory->segment_count - directory->usable_count;
 }
 
+void directory_recount(struct directory *directory, struct partition *partition)
+{
+    const struct topic *topic = partition->topic;
+    uint32_t count = partition->segment_count;
+    uint32_t low = 0, high = topic->options.drops_oldest && count > 0 ? count - 1 : 0;
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (segment_is_held(&directory->segments[partition_segment(partition, middle)]))
+            high = middle;
+        else
+            low = middle + 1;
+    }
+    bool is_erasable =
+        topic->options.compacted && count >= (topic->settings.compaction_lag_max_ms > 0 ? 1 : 2) &&
+        !span_equal(span_of(topic->name, topic->name_size), span_of_string(SPOOL_OFFSETS_TOPIC));
+    directory->droppable_count += low - partition->droppable_count;
+    directory->erasable_count += (uint32_t)is_erasable - partition->is_erasable;
+    partition->droppable_count = low;
+    partition->is_erasable = is_erasable;
+}
+
+static void recount_topic(struct directory *directory, const struct topic *topic)
+{
+    for (uint32_t i = 0; i < topic->partition_count; i++)
+        directory_recount(directory, &directory->partitions[topic->partitions[i]]);
+}
+
 void directory_find_free(struct directory *directory)
 {
     for (uint32_t i = directory->segment_count; i-- > 0;) {
@@ -155,13 +182,12 @@ static enum error apply_topic(struct directory *directory, const struct entry_to
     } else if (directory_find(directory, name) != topic)
         return ERROR_INVALID;
     directory->compacted_count -= compacted_partitions(topic);
-    directory->dropping_count -= topic->options.drops_oldest != 0;
     topic->options = *entry;
     topic->options.entry.size = sizeof(*entry);
     topic->settings = (struct entry_settings){.topic = 0};
     topic->opaque_size = 0;
     directory->compacted_count += compacted_partitions(topic);
-    directory->dropping_count += topic->options.drops_oldest != 0;
+    recount_topic(directory, topic);
     directory->topic_bytes = directory->topic_bytes - described + topic_described_size(topic);
     return ERROR_NONE;
 }
@@ -178,6 +204,7 @@ static enum error apply_settings(struct directory *directory, const struct entry
     topic->opaque_size = opaque_size;
     memcpy(topic->opaque, entry + 1, opaque_size);
     directory->topic_bytes += topic_described_size(topic);
+    recount_topic(directory, topic);
     return ERROR_NONE;
 }
 
@@ -329,6 +356,8 @@ static enum error apply_segment(struct directory *directory, const struct entry_
     directory->populated_count += partition->segment_count == 0;
     uint32_t end = partition->segment_head + partition->segment_count++;
     partition->segments[end & (partition->segment_room - 1)] = entry->segment;
+    partition->is_roll_due = false;
+    directory_recount(directory, partition);
     update_spares(directory, partition);
     return ERROR_NONE;
 }
@@ -349,6 +378,7 @@ static enum error apply_segment_free(struct directory *directory,
     if (partition->first_offset < directory->segments[entry->segment].next_offset)
         partition->first_offset = directory->segments[entry->segment].next_offset;
     become_free(directory, entry->segment, position);
+    directory_recount(directory, partition);
     update_spares(directory, partition);
     return ERROR_NONE;
 }
@@ -365,6 +395,8 @@ static enum error apply_topic_gone(struct directory *directory,
             become_free(directory, partition_segment(partition, k), position);
         directory->populated_count -= partition->segment_count > 0;
         directory->spare_count -= partition->spare_count;
+        directory->droppable_count -= partition->droppable_count;
+        directory->erasable_count -= partition->is_erasable;
         producers_forget(directory->producers, topic->partitions[i]);
         free(partition->segments);
         free(partition->open_offsets);
@@ -372,7 +404,6 @@ static enum error apply_topic_gone(struct directory *directory,
     }
     directory->partition_count -= topic->partition_count;
     directory->compacted_count -= compacted_partitions(topic);
-    directory->dropping_count -= topic->options.drops_oldest != 0;
     directory->topic_bytes -= topic_described_size(topic);
     forget_name(directory, topic);
     free(topic->partitions);
@@ -451,6 +482,7 @@ void directory_lose(struct directory *directory, uint32_t number)
     remove_segments(partition, place_of(partition, number), 1);
     directory->populated_count -= partition->segment_count == 0;
     become_free(directory, number, 0);
+    directory_recount(directory, partition);
 }
 
 static enum error apply_merged(struct directory *directory, const struct entry_merged *entry,
@@ -488,6 +520,7 @@ static enum error apply_merged(struct directory *directory, const struct entry_m
         set_segment(partition, index++, entry->segment);
     }
     remove_segments(partition, index, entry->count - !is_empty);
+    directory_recount(directory, partition);
     return ERROR_NONE;
 }
 

@@ -63,8 +63,12 @@ struct partition {
     uint64_t purged_offset;  // of compact.c: no aborted batch is left before it
     uint64_t *open_offsets;  // where open transactions begin, in ascending order; owned
     uint32_t open_count;
-    uint32_t marker_count; // markers for which space is reserved
-    uint32_t spare_count;  // free segments that they need, in addition to the newest segment
+    uint32_t marker_count;    // markers for which space is reserved
+    uint32_t spare_count;     // free segments that they need, in addition to the newest segment
+    uint32_t droppable_count; // closed segments that `drops_oldest` may delete now
+    bool is_erasable; // compaction can erase records if it gets another segment: see space.c
+    bool is_roll_due; // the newest segment's period has ended
+    uint64_t expiry_offset, expiry_ms; // no record before this offset is newer than this time
     struct extent *oldest, *newest;
     struct spool_watch *watches;
     bool open;                   // the newest takes more
@@ -87,7 +91,8 @@ struct directory {
     uint32_t free_count;
     uint32_t partition_count; // partitions of all topics
     uint32_t compacted_count; // partitions of compacted topics
-    uint32_t dropping_count;  // topics with `drops_oldest`
+    uint32_t droppable_count; // sum of the partitions' `droppable_count`
+    uint32_t erasable_count;  // partitions with `is_erasable`
     uint32_t populated_count; // partitions that have a segment
     uint32_t spare_count;     // sum of the partitions' `spare_count`
     uint64_t topic_bytes;     // sum of topic_described_size()
@@ -132,6 +137,9 @@ uint32_t directory_segments_for(const struct directory *directory, uint64_t byte
 void directory_set_markers(struct directory *directory, struct partition *partition,
                            uint32_t count);
 
+// Updates `droppable_count` and `is_erasable` after a change of the segments, holds or settings.
+void directory_recount(struct directory *directory, struct partition *partition);
+
 // The chain that goes on from `chain` with a batch, of which it has the header.
 uint32_t chain_add(uint32_t chain, const void *header);
 
@@ -147,12 +155,16 @@ static inline uint32_t partition_number(const struct directory *directory,
     return (uint32_t)(partition - directory->partitions);
 }
 
-// Returns true if the segment has records that spool_hold() or an open transaction protects.
+// Returns true if spool_hold() or an open transaction protects a record before `offset`.
+static inline bool partition_is_held_before(const struct partition *partition, uint64_t offset)
+{
+    return (partition->held_end > 0 && offset >= partition->held_end) ||
+           (partition->open_count > 0 && offset > partition->open_offsets[0]);
+}
+
 static inline bool segment_is_held(const struct segment *segment)
 {
-    const struct partition *partition = segment->partition;
-    return (partition->held_end > 0 && segment->next_offset >= partition->held_end) ||
-           (partition->open_count > 0 && segment->next_offset > partition->open_offsets[0]);
+    return partition_is_held_before(segment->partition, segment->next_offset);
 }
 
 // The number of a partition's segment; 0 is the oldest.

@@ -15,7 +15,7 @@ static uint32_t find_open(const struct partition *partition, uint64_t offset)
     return at;
 }
 
-enum error isolation_open(struct partition *partition, uint64_t first_offset)
+enum error isolation_open(struct spool *spool, struct partition *partition, uint64_t first_offset)
 {
     uint64_t *offsets =
         reallocarray(partition->open_offsets, partition->open_count + 1, sizeof(*offsets));
@@ -25,6 +25,7 @@ enum error isolation_open(struct partition *partition, uint64_t first_offset)
     uint32_t at = find_open(partition, first_offset);
     memmove(offsets + at + 1, offsets + at, (partition->open_count++ - at) * sizeof(*offsets));
     offsets[at] = first_offset;
+    directory_recount(&spool->directory, partition);
     return ERROR_NONE;
 }
 
@@ -34,6 +35,7 @@ void isolation_close(struct spool *spool, struct partition *partition, uint64_t 
     uint32_t at = find_open(partition, first_offset);
     CHECK(at < partition->open_count && offsets[at] == first_offset);
     memmove(offsets + at, offsets + at + 1, (--partition->open_count - at) * sizeof(*offsets));
+    directory_recount(&spool->directory, partition);
     if (at == 0)
         partition_take_watches(partition, &spool->woken);
 }

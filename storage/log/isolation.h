@@ -33,7 +33,7 @@ bool isolation_has_marker(const struct spool *spool, const struct partition *par
 
 // Holds the partition's last stable offset at `first_offset` or below, and keeps retention and
 // compaction away from the later records. ERROR_NO_MEMORY.
-enum error isolation_open(struct partition *partition, uint64_t first_offset);
+enum error isolation_open(struct spool *spool, struct partition *partition, uint64_t first_offset);
 
 // Undoes one isolation_open(). The partition's watches are called by the next spool_submit().
 void isolation_close(struct spool *spool, struct partition *partition, uint64_t first_offset);

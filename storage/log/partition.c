@@ -50,8 +50,7 @@ uint32_t segment_next_free(const struct spool *spool)
 enum error spool_refuse(struct spool *spool, const struct partition *partition)
 {
     static struct log_limit limit = LOG_LIMIT(1, 60ull * NANOSECONDS_PER_SECOND);
-    spool->awaits_retention = retention_find_victim(spool) != NULL;
-    if (spool->awaits_retention || compaction_is_pending(spool, partition))
+    if (space_demand(spool) || compaction_is_pending(spool, partition))
         return ERROR_FULL;
     spool->figures.refused++;
     log_limited(&limit, LOG_ERROR, "the log is full: records are refused",
@@ -65,8 +64,9 @@ enum error spool_refuse(struct spool *spool, const struct partition *partition)
 static enum error take_segment(struct spool *spool, struct partition *partition)
 {
     uint32_t number = segment_next_free(spool);
-    if (space_available(spool, partition) == 0)
-        return spool_refuse(spool, partition);
+    if (space_takeable(spool, partition) == 0)
+        return compaction_awaits_preview(spool, partition) ? ERROR_FULL
+                                                           : spool_refuse(spool, partition);
     if (number == SEGMENT_NONE)
         return ERROR_FULL;
     struct entry_segment entry = {
@@ -295,6 +295,23 @@ static uint64_t newest_time(const struct partition *partition, const struct batc
     return is_own ? (uint64_t)batch->max_timestamp_ms : now_ms;
 }
 
+// Returns the error of spool_refuse() unless the batch has only tombstones.
+static enum error refuse_values(struct spool *spool, const struct partition *partition,
+                                const struct batch *batch)
+{
+    struct record_reader reader;
+    struct record record = {.offset = 0};
+    struct extent *memory;
+    enum error error = records_open(spool, batch, &reader, &memory);
+    while (!error && !record.value.data)
+        error = record_next(&reader, &record);
+    if (memory)
+        spool_release(memory);
+    if (error == ERROR_EMPTY)
+        return ERROR_NONE;
+    return error == ERROR_FULL ? error : spool_refuse(spool, partition);
+}
+
 // The checks and preparations that small and large batches share. Returns true if the batch is to
 // be appended.
 static bool admit(struct spool *spool, struct partition *partition, struct batch *batch,
@@ -318,9 +335,10 @@ static bool admit(struct spool *spool, struct partition *partition, struct batch
     if (*error)
         return false;
     uint64_t now_ms = spool->now_ms();
-    if (roll_is_due(spool, partition, limit_time(newest_time(partition, batch, now_ms), now_ms)))
-        partition_roll(spool, partition);
-    return true;
+    roll_if_due(spool, partition, limit_time(newest_time(partition, batch, now_ms), now_ms));
+    if (!is_marker(batch) && space_is_for_tombstones(spool, partition, (uint32_t)batch->bytes.size))
+        *error = refuse_values(spool, partition, batch);
+    return !*error;
 }
 
 // Gives a batch, which is in the extent's memory now, its offset, and tells the journal.

@@ -5,6 +5,13 @@
 #define PARTITIONS_A_CALL 16384u // less than a millisecond
 #define DROPS_PER_CALL    32u    // each looks at all partitions
 
+static bool has_expired(const struct partition *partition, uint64_t time_ms, uint64_t now_ms)
+{
+    const struct entry_topic *options = &partition->topic->options;
+    return (!options->compacted || options->expires) && time_ms < now_ms &&
+           now_ms - time_ms > options->retention_ms;
+}
+
 bool retention_is_due(const struct spool *spool, const struct partition *partition, uint64_t now_ms)
 {
     const struct segment *oldest = &spool->directory.segments[partition_segment(partition, 0)];
@@ -12,7 +19,7 @@ bool retention_is_due(const struct spool *spool, const struct partition *partiti
     bool is_newest = partition->segment_count == 1;
     if (options->compacted && !options->expires)
         return false; // the last record of a key is kept for ever
-    if (oldest->newest_ms < now_ms && now_ms - oldest->newest_ms > options->retention_ms)
+    if (has_expired(partition, oldest->newest_ms, now_ms))
         return true;
     return !is_newest && partition->size - oldest->used >= options->retention_bytes;
 }
@@ -58,39 +65,50 @@ static bool free_oldest(struct spool *spool, struct partition *partition)
     return true;
 }
 
-struct partition *retention_find_victim(const struct spool *spool)
+// Returns the largest partition that may drop a segment. There must be one.
+static struct partition *find_victim(const struct directory *directory)
 {
-    const struct directory *directory = &spool->directory;
     struct partition *largest = NULL;
-    if (directory->dropping_count == 0 || !space_is_short(spool))
-        return NULL;
     for (uint32_t i = 0, seen = 0; seen < directory->partition_count; i++) {
         struct partition *partition = &directory->partitions[i];
         seen += partition->topic != NULL;
-        if (partition->segment_count > (largest ? largest->segment_count : 1) &&
-            partition->topic->options.drops_oldest &&
-            !segment_is_held(&directory->segments[partition_segment(partition, 0)]))
+        if (partition->droppable_count > 0 &&
+            (!largest || partition->segment_count > largest->segment_count))
             largest = partition;
     }
+    CHECK(largest);
     return largest;
 }
 
-// Drops segments shortly before the log is full, because a freed one is not reusable at once.
 static void drop_oldest(struct spool *spool)
 {
-    struct partition *victim;
-    spool->awaits_retention = false;
-    for (uint32_t i = 0; i < DROPS_PER_CALL && (victim = retention_find_victim(spool)); i++) {
+    for (uint32_t i = 0; i < DROPS_PER_CALL && spool_awaits_retention(spool); i++) {
+        struct partition *victim = find_victim(&spool->directory);
         uint64_t size = victim->size;
-        if (spool->failed || !free_oldest(spool, victim))
+        if (!free_oldest(spool, victim))
             return;
         spool->figures.dropped += size - victim->size;
     }
+    spool->free_wanted = 0;
 }
 
-bool spool_awaits_retention(const struct spool *spool)
+// A partition that has no space to roll notes where its segment would have ended. When the records
+// before that offset have expired, it moves its first offset there.
+static void expire_without_roll(struct spool *spool, struct partition *partition, uint64_t now_ms)
 {
-    return spool->awaits_retention;
+    if (partition->expiry_offset > partition->first_offset &&
+        has_expired(partition, partition->expiry_ms, now_ms) &&
+        !partition_is_held_before(partition, partition->expiry_offset))
+        spool_forget_before(spool, partition, partition->expiry_offset,
+                            NULL); // or at the next call
+    if (partition->expiry_offset > partition->first_offset || !partition->is_roll_due)
+        return;
+    partition->expiry_offset = partition->next_offset;
+    partition->expiry_ms = 0;
+    for (uint32_t i = 0; i < partition->segment_count; i++) {
+        const struct segment *segment = &spool->directory.segments[partition_segment(partition, i)];
+        partition->expiry_ms = MAX(partition->expiry_ms, segment->newest_ms);
+    }
 }
 
 static void retain(struct spool *spool, struct partition *partition, uint64_t now_ms)
@@ -99,10 +117,8 @@ static void retain(struct spool *spool, struct partition *partition, uint64_t no
            free_oldest(spool, partition))
         ;
     // max.compaction.lag.ms also holds for a partition that gets no more records.
-    const struct topic *topic = partition->topic;
-    if (topic->options.compacted && topic->settings.compaction_lag_max_ms > 0 &&
-        journal_fits(spool, sizeof(struct entry_segment)) && roll_is_due(spool, partition, now_ms))
-        partition_roll(spool, partition);
+    roll_if_due(spool, partition, topic_limits_lag(partition->topic) ? now_ms : 0);
+    expire_without_roll(spool, partition, now_ms);
 }
 
 void spool_retain(struct spool *spool, uint64_t now_ms)
@@ -122,13 +138,15 @@ void spool_retain(struct spool *spool, uint64_t now_ms)
     waiters_call(&spool->wanting_room, ERROR_NONE);
 }
 
-void spool_hold(struct partition *partition, uint64_t offset)
+void spool_hold(struct spool *spool, struct partition *partition, uint64_t offset)
 {
     if (partition->held_end == 0 || offset < partition->held_end)
         partition->held_end = offset + 1;
+    directory_recount(&spool->directory, partition);
 }
 
-void spool_release_hold(struct partition *partition)
+void spool_release_hold(struct spool *spool, struct partition *partition)
 {
     partition->held_end = 0;
+    directory_recount(&spool->directory, partition);
 }

@@ -31,18 +31,31 @@ static uint64_t period_ms(const struct topic *topic, uint32_t segment_size)
     return period > 0 ? period : 1;
 }
 
-bool roll_is_due(const struct spool *spool, const struct partition *partition, uint64_t time_ms)
+static bool may_roll(const struct spool *spool, const struct partition *partition)
+{
+    const struct directory *directory = &spool->directory;
+    uint32_t count = partition->segment_count;
+    if (!journal_fits(spool, sizeof(struct entry_segment)) || space_takeable(spool, partition) == 0)
+        return false;
+    // One segment at a time is lent for max.compaction.lag.ms, because compaction returns it.
+    if (topic_limits_lag(partition->topic) &&
+        (count == 1 || directory->segments[partition_segment(partition, count - 2)].clean))
+        return true;
+    return count < SPARSE_SEGMENTS_MAX + 2 * partition->size / directory->segment_size &&
+           space_allows_early_roll(spool);
+}
+
+void roll_if_due(struct spool *spool, struct partition *partition, uint64_t time_ms)
 {
     const struct directory *directory = &spool->directory;
     if (partition->segment_count == 0)
-        return false;
+        return;
     const struct segment *newest =
         &directory->segments[partition_segment(partition, partition->segment_count - 1)];
-    if (newest->used == 0 || time_ms <= newest->newest_ms)
-        return false;
-    uint64_t period = period_ms(partition->topic, directory->segment_size);
-    return time_ms / period > newest->newest_ms / period &&
-           partition->segment_count <
-               SPARSE_SEGMENTS_MAX + 2 * partition->size / directory->segment_size &&
-           space_allows_early_roll(spool);
+    if (newest->used > 0 && time_ms > newest->newest_ms) {
+        uint64_t period = period_ms(partition->topic, directory->segment_size);
+        partition->is_roll_due |= time_ms / period > newest->newest_ms / period;
+    }
+    if (partition->is_roll_due && may_roll(spool, partition))
+        partition_roll(spool, partition);
 }

@@ -4,6 +4,13 @@
 // free others. A few more are reserved for consumer group offsets, so that consumers can work off
 // a full log. Open transactions reserve what they need to end: space for their markers, and for
 // their records in the offsets topic.
+//
+// Erasing records by compaction first takes a segment, for tombstones or for a roll. The partitions
+// that can gain from that share a reserve. While it is in use, those with more than two segments
+// accept only tombstones.
+//
+// Segments that may be dropped count as available. They are dropped as others are taken, a little
+// ahead, because a freed segment is reusable only after two flushes.
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "storage/log/isolation.h"
@@ -17,6 +24,11 @@
 #define EARLY_ROLL_SHARE     8u  // closing the offsets topic's segment is worth it when 1/8 is used
 #define ROLL_SEGMENTS        1u  // a partition takes a new segment before it frees an old one
 #define SHORT_SHARE          16u // space is short when producers have less than 1/16 left
+
+// The reserve for erasing is at most 1/32 of the segments, or up to 8 within 1/8 of a small log.
+#define ERASURE_SHARE       32u
+#define ERASURE_SMALL_SHARE 8u
+#define ERASURE_SMALL_MAX   8u
 
 // A small log accepts this many partitions even though not all of them can hold data at once, so
 // that applications which create many mostly empty partitions can be tried on it.
@@ -68,14 +80,101 @@ static uint32_t offsets_available(const struct spool *spool)
     return minus(space_free(spool), COMPACTION_SEGMENTS + spool->directory.spare_count);
 }
 
+// The newest segment is never compacted, so a compacted partition needs a second one.
+static uint64_t segments_needed(bool compacted, uint64_t partitions)
+{
+    return compacted ? 2 * partitions : partitions;
+}
+
+static uint32_t segments_for_partitions(const struct directory *directory)
+{
+    return minus(directory->usable_count,
+                 COMPACTION_SEGMENTS + ROLL_SEGMENTS + offsets_quota(directory));
+}
+
+// Returns the number of segments that the partitions of ordinary topics need.
+static uint32_t segments_promised(const struct spool *spool)
+{
+    const struct directory *directory = &spool->directory;
+    const struct topic *offsets = directory_find(directory, offsets_name);
+    uint64_t all = directory->partition_count + directory->compacted_count;
+    if (offsets)
+        all -= segments_needed(offsets->options.compacted, offsets->partition_count);
+    return (uint32_t)all;
+}
+
+// One segment for each partition, and one that compaction passes from partition to partition.
+static uint32_t erasure_reserve(const struct spool *spool)
+{
+    const struct directory *directory = &spool->directory;
+    if (directory->erasable_count == 0)
+        return 0;
+    uint32_t small = MIN(directory->usable_count / ERASURE_SMALL_SHARE, ERASURE_SMALL_MAX);
+    uint32_t max = MAX(MAX(small, 1), directory->usable_count / ERASURE_SHARE);
+    uint32_t unpromised = minus(segments_for_partitions(directory), segments_promised(spool));
+    return MIN(MIN(directory->erasable_count, unpromised) + ROLL_SEGMENTS, max);
+}
+
+// Returns the number of free segments that a partition must leave. Up to half of the offsets
+// topic's quota also serves as the reserve for erasing.
+static uint32_t reserved_from(const struct spool *spool, const struct partition *partition)
+{
+    const struct directory *directory = &spool->directory;
+    const struct partition *offsets = offsets_partition(spool);
+    uint32_t always = COMPACTION_SEGMENTS + directory->spare_count;
+    if (offsets && partition == offsets)
+        return always;
+    uint32_t quota = offsets_quota(directory), need = offsets_need(spool, offsets, 0);
+    uint32_t count = offsets ? offsets->segment_count : 0;
+    uint32_t kept = minus(MAX(need, quota / 2), count);
+    if (partition && partition->is_erasable)
+        return always + kept;
+    return always + MAX(kept + erasure_reserve(spool), minus(quota, count));
+}
+
+static uint32_t share_of(const struct spool *spool, const struct partition *partition,
+                         uint32_t count)
+{
+    return minus(count, reserved_from(spool, partition)) + (partition ? partition->spare_count : 0);
+}
+
 uint32_t space_available(const struct spool *spool, const struct partition *partition)
 {
-    const struct partition *offsets = offsets_partition(spool);
-    if (offsets && partition == offsets)
-        return offsets_available(spool);
-    uint32_t quota = offsets_quota(&spool->directory), need = offsets_need(spool, offsets, 0);
-    uint32_t reserved = minus(MAX(need, quota), offsets ? offsets->segment_count : 0);
-    return minus(offsets_available(spool), reserved) + (partition ? partition->spare_count : 0);
+    return share_of(spool, partition, space_free(spool) + spool->directory.droppable_count);
+}
+
+uint32_t space_takeable(const struct spool *spool, const struct partition *partition)
+{
+    return share_of(spool, partition, space_free(spool));
+}
+
+bool space_demand(struct spool *spool)
+{
+    spool->free_wanted = spool->directory.droppable_count > 0 ? space_free(spool) + 1 : 0;
+    return spool->free_wanted > 0;
+}
+
+bool spool_awaits_retention(const struct spool *spool)
+{
+    const struct directory *directory = &spool->directory;
+    if (directory->droppable_count == 0 || spool->failed)
+        return false;
+    uint64_t ahead = MIN(directory->usable_count / SHORT_SHARE,
+                         spool->layout.journal_size / directory->segment_size);
+    return space_takeable(spool, NULL) <= ahead || space_free(spool) < spool->free_wanted;
+}
+
+bool space_is_for_tombstones(const struct spool *spool, const struct partition *partition,
+                             uint32_t size)
+{
+    if (!partition->is_erasable)
+        return false;
+    bool rolls = size > directory_tail(&spool->directory, partition);
+    uint32_t count = space_free(spool) + partition->spare_count;
+    // Values may fill two segments and begin a third, without which the two are never merged.
+    if (partition->segment_count <= 2)
+        return rolls && count < reserved_from(spool, NULL);
+    return count < reserved_from(spool, NULL) + rolls;
 }
 
 bool space_fits_batch(const struct spool *spool, const struct partition *partition, uint32_t size)
@@ -86,7 +185,7 @@ bool space_fits_batch(const struct spool *spool, const struct partition *partiti
     uint32_t needed = taken + directory_segments_for(
                                   directory, (uint64_t)partition->marker_count * MARKER_RESERVE,
                                   (taken ? segment_room(directory) : tail) - whole);
-    return needed == 0 || needed <= space_available(spool, partition);
+    return needed == 0 || needed <= space_takeable(spool, partition);
 }
 
 bool isolation_reserve_marker(struct spool *spool, struct partition *partition)
@@ -129,6 +228,7 @@ bool isolation_reserve_records(struct spool *spool, uint64_t bytes)
         spool->reserved_bytes += bytes;
         return true;
     }
+    space_demand(spool);
     // Compaction finds the obsolete records only in closed segments.
     if (count > 0 && offsets_available(spool) > 0 && !compaction_is_pending(spool, offsets) &&
         room - directory_tail(directory, offsets) >= room / EARLY_ROLL_SHARE &&
@@ -158,29 +258,6 @@ struct spool_space spool_space(const struct spool *spool)
 bool space_is_short(const struct spool *spool)
 {
     return space_available(spool, NULL) <= spool->directory.usable_count / SHORT_SHARE;
-}
-
-// The newest segment is never compacted, so a compacted partition needs a second one.
-static uint64_t segments_needed(bool compacted, uint64_t partitions)
-{
-    return compacted ? 2 * partitions : partitions;
-}
-
-static uint32_t segments_for_partitions(const struct directory *directory)
-{
-    return minus(directory->usable_count,
-                 COMPACTION_SEGMENTS + ROLL_SEGMENTS + offsets_quota(directory));
-}
-
-// Returns the number of segments that the partitions of ordinary topics need.
-static uint32_t segments_promised(const struct spool *spool)
-{
-    const struct directory *directory = &spool->directory;
-    const struct topic *offsets = directory_find(directory, offsets_name);
-    uint64_t all = directory->partition_count + directory->compacted_count;
-    if (offsets)
-        all -= segments_needed(offsets->options.compacted, offsets->partition_count);
-    return (uint32_t)all;
 }
 
 bool space_allows_early_roll(const struct spool *spool)

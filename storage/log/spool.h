@@ -97,6 +97,7 @@ void spool_close(struct spool *spool);
 
 const struct spool_figures *spool_figures(const struct spool *spool);
 
+// The space that producers can get is the difference. Segments that may be dropped are not `used`.
 struct spool_space {
     uint64_t bytes, used_bytes; // for producers, without the reserve; a segment counts as a whole
     enum device_commit commit;  // how records come to last there
@@ -180,6 +181,7 @@ enum error spool_change_topic(struct spool *spool, const struct spool_topic *opt
                               struct spool_waiter *waiter);
 
 // What is before the offset is gone from now on. ERROR_NOT_FOUND: consumers do not see so far.
+// `waiter` may be NULL.
 enum error spool_forget_before(struct spool *spool, struct partition *partition, uint64_t offset,
                                struct spool_waiter *waiter);
 
@@ -216,14 +218,14 @@ struct spool_offsets spool_offsets(const struct partition *partition);
 // room look again: for once a second. `now_ms` since 1970.
 void spool_retain(struct spool *spool, uint64_t now_ms);
 
-// Returns true if an append waits for spool_retain() to drop a segment.
+// Returns true if spool_retain() should be called now, to drop a segment.
 bool spool_awaits_retention(const struct spool *spool);
 
 // Keeps retention and compaction away from the records from `offset` on, until
 // spool_release_hold(). Of several holds the lowest applies. Holds are not stored, and do not stop
 // spool_forget_before().
-void spool_hold(struct partition *partition, uint64_t offset);
-void spool_release_hold(struct partition *partition);
+void spool_hold(struct spool *spool, struct partition *partition, uint64_t offset);
+void spool_release_hold(struct spool *spool, struct partition *partition);
 
 // Returns a number that changes whenever a partition is created.
 uint32_t spool_partitions_created(const struct spool *spool);

@@ -137,9 +137,9 @@ struct spool {
     struct spool_watch *woken; // called by spool_submit()
     struct spool_figures figures;
     struct spool_defaults defaults;
-    uint32_t retained; // the partition at which spool_retain() goes on
-    bool awaits_retention;
-    enum error failed; // of the disk: nothing is written any more
+    uint32_t retained;    // the partition at which spool_retain() goes on
+    uint32_t free_wanted; // segments, by space_demand()
+    enum error failed;    // of the disk: nothing is written any more
     struct read_cache read_cache;
 };
 
@@ -236,9 +236,19 @@ struct partition *offsets_partition(const struct spool *spool);
 // Returns the number of free segments, including the one that compaction is writing to.
 uint32_t space_free(const struct spool *spool);
 
-// Returns the number of free segments that a partition may take. NULL stands for any partition but
-// that of the offsets topic.
+// Returns the number of segments that a partition can get, including those that may be dropped for
+// it. Every threshold uses this number. NULL stands for a partition that may use no reserve.
 uint32_t space_available(const struct spool *spool, const struct partition *partition);
+
+// Returns how many of the available segments are free now.
+uint32_t space_takeable(const struct spool *spool, const struct partition *partition);
+
+// Asks spool_retain() for one more free segment. Returns false if nothing may be dropped.
+bool space_demand(struct spool *spool);
+
+// Returns true if a batch of `size` bytes would use the space that is reserved for tombstones.
+bool space_is_for_tombstones(const struct spool *spool, const struct partition *partition,
+                             uint32_t size);
 
 // Returns true if the partition can take a batch of `size` bytes, and still has space for its
 // reserved markers.
@@ -365,18 +375,24 @@ void partition_roll(struct spool *spool, struct partition *partition);
 bool retention_is_due(const struct spool *spool, const struct partition *partition,
                       uint64_t now_ms);
 
-// Returns the partition that must drop its oldest segment because space is short, or NULL.
-struct partition *retention_find_victim(const struct spool *spool);
-
 // roll.c
 
-// Returns true if a record of this time should go to a new segment although the newest is not full.
-bool roll_is_due(const struct spool *spool, const struct partition *partition, uint64_t time_ms);
+static inline bool topic_limits_lag(const struct topic *topic)
+{
+    return topic->options.compacted && topic->settings.compaction_lag_max_ms > 0;
+}
+
+// Closes the newest segment if its period ends before `time_ms`. A roll for which there is no space
+// stays due.
+void roll_if_due(struct spool *spool, struct partition *partition, uint64_t time_ms);
 
 // compact.c
 
 // Returns true if the partition is being compacted or is about to be, which may free segments.
 bool compaction_is_pending(const struct spool *spool, const struct partition *partition);
+
+// Returns true if compaction is yet to apply the keys of the open segment, which may free others.
+bool compaction_awaits_preview(const struct spool *spool, const struct partition *partition);
 
 // read.c
 

@@ -215,7 +215,8 @@ enum error spool_forget_before(struct spool *spool, struct partition *partition,
     if (!journal_fits(spool, sizeof(entry)))
         return ERROR_FULL;
     enum error error = journal_change(spool, &entry.entry, NULL, 0);
-    if (!error)
+    journal_group(spool)->lasting = true;
+    if (!error && waiter)
         journal_wait(spool, SPOOL_POWER_CUT, waiter);
     return error;
 }

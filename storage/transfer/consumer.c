@@ -257,7 +257,7 @@ static void free_lane(struct lane *lane)
 {
     struct partition *partition = lane_partition(lane);
     if (partition)
-        spool_release_hold(partition);
+        spool_release_hold(lane->consumer->positions->spool, partition);
     spool_unwatch(&lane->watch);
     lane->position->used = false;
     lane->consumer->lane_count--;
@@ -314,14 +314,14 @@ void consumer_release_holds(struct consumer *consumer)
 {
     for (const struct lane *lane = consumer->lanes; lane; lane = lane->next)
         if (lane_partition(lane))
-            spool_release_hold(lane->partition);
+            spool_release_hold(consumer->positions->spool, lane->partition);
 }
 
 void consumer_hold(struct consumer *consumer)
 {
     for (const struct lane *lane = consumer->lanes; consumer->holds && lane; lane = lane->next)
         if (!lane->dropped && lane_partition(lane))
-            spool_hold(lane->partition, lane->position->stored);
+            spool_hold(consumer->positions->spool, lane->partition, lane->position->stored);
 }
 
 void consumer_init(struct consumer *consumer, const struct consumer_ops *ops,

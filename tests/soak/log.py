@@ -214,7 +214,16 @@ class Site:
         self.edge.ctl("topic", "alter", "ballast", "--when-full", "drop-oldest")
         wait_until(lambda: self.edge.ask("topic", "show", "ballast")["partitions"][0]
                    ["first_offset"], 30, "dropped records")
+        self.edge.ctl("topic", "create", "brief", "--partitions", "1", "--retention", "3s")
+        wait_until(self.brief_records_expire, 30, "retention beside a topic that drops records")
         self.edge.ctl("topic", "delete", "ballast")
+
+    def brief_records_expire(self):
+        path = pathlib.Path(self.soak.lab.path("brief"))
+        path.write_text("x", encoding="utf-8")
+        self.here.run("kcat", "-P", "-b", EDGE, "-t", "brief", "-X", "retries=0", str(path),
+                      check=False)
+        return self.edge.ask("topic", "show", "brief")["partitions"][0]["first_offset"]
 
     def upgrade(self):
         self.disturb("forwarder", "tasks", *GROUPS)

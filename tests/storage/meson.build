@@ -16,6 +16,7 @@ names = [
   'index',
   'memory',
   'opening',
+  'policies',
   'produce_fetch',
   'producers',
   'requests',

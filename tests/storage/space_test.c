@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "storage/log/isolation.h"
 #include "storage/log/spool_priv.h"
 #include "tests/storage/small_log.h"
 #include "tests/test.h"
@@ -109,10 +110,10 @@ static void tombstones_in_the_open_segment_free_a_full_log(void **state)
     for (uint32_t key = 1; key < keys; key++)
         assert_int_equal(try_append(&log, partition, key, 0), ERROR_NONE);
     compact_at(&log, 10001); // too soon
-    spool_hold(partition, keys);
+    spool_hold(log.spool, partition, keys);
     compact_at(&log, 20000);
     assert_int_equal(space_available(log.spool, NULL), 0);
-    spool_release_hold(partition);
+    spool_release_hold(log.spool, partition);
     compact_at(&log, 30000);
     assert_int_equal(partition->segment_count, 2);
     // The last value shares a segment with its tombstone, and must go after the roll. Key 0 stays.
@@ -242,13 +243,13 @@ static void a_full_log_drops_from_the_largest_partition_that_allows_it(void **st
                      *noisy = partition_of(&log, "d", 1);
     for (uint32_t i = 0; i < 10; i++)
         assert_int_equal(append(&log, quiet, i), ERROR_NONE);
-    spool_hold(quiet, 0);
-    spool_hold(noisy, 0);
+    spool_hold(log.spool, quiet, 0);
+    spool_hold(log.spool, noisy, 0);
     fill(&log, noisy);
-    spool_release_hold(quiet);
-    spool_release_hold(noisy);
+    spool_release_hold(log.spool, quiet);
+    spool_release_hold(log.spool, noisy);
     for (enum error error; (error = try_append(&log, kept, 0, VALUE_SIZE)) != ERROR_NO_SPACE;) {
-        assert_int_equal(spool_awaits_retention(log.spool), error == ERROR_FULL);
+        assert_true(!error || spool_awaits_retention(log.spool));
         spool_retain(log.spool, 0);
         small_log_settle(&log);
         assert_true(quiet->first_offset == 0 || noisy->segment_count <= 2);
@@ -279,6 +280,90 @@ static void compaction_keeps_pace_with_producers(void **state)
     small_log_close(&log);
 }
 
+static void segments_that_may_be_dropped_are_available(void **state)
+{
+    struct small_log log;
+    struct spool_topic dropping = small_log_forever;
+    dropping.drops_oldest = true;
+    small_log_open(&log, DISK_SIZE, &small_log_forever);
+    struct partition *partition = small_log_partition(&log);
+    fill(&log, partition);
+    assert_false(small_log_put_topic(&log, "t", 1, dropping));
+    assert_int_equal(spool_space(log.spool).used_bytes, SMALL_LOG_SEGMENT);
+    assert_false(space_is_short(log.spool));
+    assert_false(isolation_open(log.spool, partition, 0));
+    assert_true(isolation_blocks_space(log.spool, partition, 0));
+    isolation_close(log.spool, partition, 0);
+    for (uint32_t i = 0; i < 10; i++) // without demand, nothing more is dropped
+        spool_retain(log.spool, 0);
+    assert_in_range(spool_figures(log.spool)->dropped, 1, 2 * SMALL_LOG_SEGMENT);
+    small_log_delete_topic(&log, span_of_string("t"));
+    assert_int_equal(spool_space(log.spool).used_bytes, 0);
+    small_log_close(&log);
+}
+
+static void a_full_log_accepts_tombstones_in_each_partition(void **state)
+{
+    struct small_log log;
+    small_log_open(&log, DISK_SIZE, &compacted);
+    assert_false(small_log_put_topic(&log, "t", 2, compacted));
+    struct partition *both[] = {partition_of(&log, "t", 0), partition_of(&log, "t", 1)};
+    for (uint32_t key = 0; key < 30; key++)
+        assert_false(append(&log, both[0], key));
+    fill(&log, both[1]);
+    for (uint32_t i = 0; i < 2; i++)
+        for (uint32_t key = 1000; !try_append(&log, both[i], key, 500); key++)
+            ;
+    for (uint32_t key = 0; key < 200; key++) {
+        assert_false(try_append(&log, both[0], key + 5000, 0)); // these free nothing
+        assert_false(try_append(&log, both[1], key, 0));
+    }
+    small_log_restart(&log, true);
+    assert_int_equal(append(&log, small_log_partition(&log), 0), ERROR_NO_SPACE);
+    for (uint32_t key = 100; key < 160; key++) {
+        compact_at(&log, key * UINT64_C(2000));
+        assert_false(append(&log, small_log_partition(&log), key));
+    }
+    small_log_close(&log);
+}
+
+static void expired_tombstones_leave_a_full_log(void **state)
+{
+    struct small_log log;
+    struct spool_topic options = compacted;
+    options.tombstone_ms = 100000;
+    small_log_open(&log, DISK_SIZE, &options);
+    static uint32_t key[VALUE_SIZE / sizeof(uint32_t)];
+    struct record record = {.timestamp_ms = 1, .key = span_of(key, sizeof(key))};
+    for (; space_available(log.spool, small_log_partition(&log)) > 0; key[0]++)
+        small_log_append(&log, &record, 1, COMPRESSION_NONE);
+    compact_at(&log, 10000);
+    while (directory_tail(&log.spool->directory, small_log_partition(&log)) > VALUE_SIZE)
+        small_log_append(&log, &record, 1, COMPRESSION_NONE);
+    record.offset = 0;
+    assert_int_equal(small_log_try_append(&log, &record), ERROR_FULL); // those may free a segment
+    compact_at(&log, 15000);
+    assert_int_equal(small_log_try_append(&log, &record), ERROR_NO_SPACE);
+    assert_false(spool_compact(log.spool, 100000, 1));
+    assert_int_equal(space_available(log.spool, NULL), 0);
+    compact_at(&log, 120000);
+    assert_int_equal(small_log_partition(&log)->segment_count, 1);
+    small_log_close(&log);
+}
+
+static void the_reserve_leaves_each_compacted_partition_its_segments(void **state)
+{
+    struct small_log log;
+    small_log_open(&log, 20u << 20, &compacted);
+    uint32_t count = spool_limits(log.spool).partitions_max / 2;
+    assert_false(small_log_put_topic(&log, "t", count, compacted));
+    for (uint32_t i = 0; i < 10 * count; i++)
+        assert_false(append(&log, partition_of(&log, "t", i % count), 0));
+    for (uint32_t i = 0; i < 30; i++)
+        assert_false(append(&log, small_log_partition(&log), 0));
+    small_log_close(&log);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -292,6 +377,10 @@ int main(void)
         cmocka_unit_test(a_log_without_a_free_segment_is_compacted),
         cmocka_unit_test(every_partition_that_is_accepted_takes_a_record),
         cmocka_unit_test(topics_never_outgrow_the_snapshot),
+        cmocka_unit_test(segments_that_may_be_dropped_are_available),
+        cmocka_unit_test(a_full_log_accepts_tombstones_in_each_partition),
+        cmocka_unit_test(expired_tombstones_leave_a_full_log),
+        cmocka_unit_test(the_reserve_leaves_each_compacted_partition_its_segments),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

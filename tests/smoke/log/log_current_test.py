@@ -55,7 +55,7 @@ class Current(BrokerTest):
                           for each in broker.ask("topic", "list")["topics"]})
 
     def test_a_noisy_topic_drops_its_oldest_records(self):
-        broker = self.start_broker(size="16MiB")
+        broker = self.start_broker(size="32MiB")
         words = ("topic", "create", "noisy", "--when-full", "drop-oldest")
         self.assertIn("needs delete", broker.ctl(*words, "--compacted", check=False).stderr)
         broker.ctl(*words)
@@ -63,6 +63,7 @@ class Current(BrokerTest):
                       "-Xbatch.size=99999", self.file("noise", (b"x" * 9999 + b"\n") * 5000))
         self.produce("quiet", "kept\n")
         self.assertEqual("kept\n", self.consume("quiet"))
+        self.assertEqual(2 * (2 << 20), broker.ask("topic", "list")["log"]["used_bytes"])
 
     def advertised(self, host):
         listed = self.here.run("kcat", "-L", "-J", "-b", f"{host}:{PORT}").stdout

@@ -446,7 +446,7 @@ static void an_open_transaction_holds_only_its_own_target_and_counts_as_pending(
     struct record record = with_header(&made, "0");
     rig_topic(rig, "held", 1, NULL);
     rig_reload(rig, "delay-topics: [{topic: t, target: out}, {topic: held, target: other}]");
-    assert_false(isolation_open(rig_partition(rig, "held", 0), 0));
+    assert_false(isolation_open(rig->log.spool, rig_partition(rig, "held", 0), 0));
     assert_false(rig_append(rig, "held", 0, &record, 1, COMPRESSION_NONE));
     run_for(subject, 300);
     assert_true(transfer_delay_space(rig->transfer).bytes >= sizeof(made.value));
