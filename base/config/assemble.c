@@ -24,6 +24,9 @@
 #include "base/os/monitor_client.h"
 
 #define DEPTH_MAX 16
+#define WILDCARDS "*?["
+#define ALL_KEY   "all"
+#define LEFTOVERS "@(*~|#*#|*.@(bak|old|orig|rej|save|sw[op]|tmp|dpkg-*|ucf-*|rpm@(new|save)))"
 
 struct source {
     uint64_t id[2]; // device and inode
@@ -46,6 +49,16 @@ struct assembler {
     struct section whole, lists[SCHEMA_FIELDS_MAX];
     const struct tree_node *listeners[CONFIG_LISTENERS_MAX];
     uint32_t listener_count;
+    json_t *used;    // the set of paths that are included or named by a key, and their directories
+    json_t *skipped; // by path or pattern: its warning, unless the path is used after all
+};
+
+// One item of `include`.
+struct inclusion {
+    const char *file;
+    const struct tree_node *at;
+    bool reads_all; // whatever the suffix
+    bool has_match;
 };
 
 static const struct schema_field root_field = {.type = SCHEMA_RECORD, .record = &schema_root};
@@ -107,9 +120,15 @@ bool assemble_is_needed(const struct tree_node *root, bool ignores_revision)
            (tree_entry(root, CONFIG_INCLUDE_KEY) || has_relative(&root_field, root));
 }
 
+static void mark_used(struct assembler *self, const char *path)
+{
+    for (const char *end = strchr(path, '\0'); end; end = memrchr(path, '/', (size_t)(end - path)))
+        json_object_setn_new_nocheck(self->used, path, (size_t)(end - path), json_true());
+}
+
 struct writer {
     FILE *out;
-    struct arena *arena;
+    struct assembler *assembler;
     const char *file;
     bool has_named_file;
 };
@@ -150,7 +169,9 @@ static void write_entry(struct writer *writer, const struct schema_field *field,
     fputs(node->key ? ": " : "- ", out);
     struct tree_node value = *node;
     if (is_relative(field, node))
-        value.text = join(writer->arena, writer->file, node->text);
+        value.text = join(writer->assembler->arena, writer->file, node->text);
+    if (value.kind == TREE_TEXT && strchr(value.text, '/'))
+        mark_used(writer->assembler, strchr(value.text, '/'));
     if (!node->first)
         write_value(out, &value);
     if (node->key || !node->first) {
@@ -174,7 +195,7 @@ static void append(struct assembler *self, struct section *section, const char *
         section->out = open_memstream(&section->text, &section->size);
     CHECK(section->out);
     long start = ftell(section->out);
-    write_entry(&(struct writer){section->out, self->arena, file, false}, field, node, 0);
+    write_entry(&(struct writer){section->out, self, file, false}, field, node, 0);
     self->written_bytes += (size_t)(ftell(section->out) - start);
 }
 
@@ -211,22 +232,64 @@ static void name_file(struct config_problems *problems, const char *file)
     }
 }
 
-static void include(struct assembler *self, const struct tree_node *at, const char *path,
+static void skip(struct assembler *self, const struct inclusion *inclusion, const char *path,
+                 enum origins_skip reason)
+{
+    char *line = origins_format_skip(reason, path, inclusion->file, inclusion->at);
+    json_object_set_new_nocheck(self->skipped, path, json_string_nocheck(line));
+    free(line);
+}
+
+static int open_path(const struct assembler *self, const char *path)
+{
+    const struct config_assembly *options = self->options;
+    return options->open ? options->open(path, options->context)
+                         : open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+}
+
+static bool is_missing(const struct assembler *self, const char *path)
+{
+    int fd = open_path(self, path);
+    bool result = fd < 0 && (errno == ENOENT || errno == ENOTDIR);
+    fd_close(&fd);
+    return result;
+}
+
+static void include(struct assembler *self, struct inclusion *inclusion, const char *path,
                     const char *pattern);
+
+// Splits `path` before its first pattern after `start`, and includes the matches. A directory whose
+// own name looks like a pattern is none. Below a pattern, a missing path is just no match.
+static void expand(struct assembler *self, struct inclusion *inclusion, char *path, size_t start)
+{
+    char *pattern = NULL;
+    for (char *at = path + start; !pattern && (at = strpbrk(at, WILDCARDS));) {
+        char *end = strchrnul(at, '/');
+        if (!*end || is_missing(self, arena_copy(self->arena, path, (size_t)(end - path))))
+            pattern = memrchr(path, '/', (size_t)(at - path));
+        at = end;
+    }
+    if (pattern)
+        *pattern++ = '\0';
+    if (start > 0 && is_missing(self, path))
+        return;
+    inclusion->has_match |= !pattern;
+    include(self, inclusion, path[0] ? path : "/", pattern ? pattern : "*");
+}
 
 static void add_include(struct assembler *self, const char *file, const struct tree_node *node)
 {
+    const struct tree_node *all = node->count == 1 ? tree_entry(node, ALL_KEY) : NULL;
+    node = all ? all : node;
     if (node->kind != TREE_TEXT || node->tag || !node->text[0]) {
         problems_add(self->problems, node->line, node->column, NULL,
                      "`include` takes paths\nname a file or a directory, or a list of them");
         return;
     }
-    const char *path = join(self->arena, file, node->text);
-    const char *name = strrchr(path, '/') + 1;
-    if (strpbrk(name, "*?["))
-        include(self, node, join(self->arena, path, "."), name);
-    else
-        include(self, node, path, "*");
+    struct inclusion inclusion = {.file = file, .at = node, .reads_all = all != NULL};
+    expand(self, &inclusion, join(self->arena, file, node->text), 0);
+    if (!inclusion.has_match)
+        skip(self, &inclusion, join(self->arena, file, node->text), ORIGINS_NO_MATCH);
 }
 
 static void add_sections(struct assembler *self, const char *file, const struct tree_node *root)
@@ -237,8 +300,8 @@ static void add_sections(struct assembler *self, const char *file, const struct 
         if (strcmp(it->key->text, CONFIG_INCLUDE_KEY) == 0) {
             if (it->kind != TREE_LIST && !it->is_null)
                 add_include(self, file, it);
-            for (const struct tree_node *item = it->first; item && !self->problems->count;
-                 item = item->next)
+            for (const struct tree_node *item = it->kind == TREE_LIST ? it->first : NULL;
+                 item && !self->problems->count; item = item->next)
                 add_include(self, file, item);
         } else if (field && field->list && (it->kind == TREE_LIST || it->is_null)) {
             if (has_list[field - schema_root.fields])
@@ -272,23 +335,46 @@ static int compare_names(const struct dirent **a, const struct dirent **b)
     return strcmp((*a)->d_name, (*b)->d_name);
 }
 
-// Skips hidden files and the backups of editors and package managers. Returns an error, or NULL.
-static const char *add_directory(struct assembler *self, const struct tree_node *at, int fd,
+// `pattern` is the one that `name` matches, and `rest` is what follows it.
+static void add_match(struct assembler *self, struct inclusion *inclusion, const char *directory,
+                      const char *name, const char *pattern, const char *rest)
+{
+    char *path = arena_take(self->arena, strlen(directory) + strlen(name) + strlen(rest) + 3);
+    char *end = stpcpy(stpcpy(stpcpy(path, directory), "/"), name);
+    bool has_any_suffix = pattern[strlen(pattern) - 1] == '*';
+    if (rest[0]) {
+        stpcpy(end, "/.");
+        bool is_directory = !is_missing(self, path);
+        stpcpy(end, rest);
+        if (is_directory && fnmatch(LEFTOVERS, name, FNM_EXTMATCH) != 0)
+            expand(self, inclusion, path, (size_t)(end - path));
+        return;
+    }
+    bool is_wanted =
+        !has_any_suffix || fnmatch("*.y?(a)ml", name, FNM_EXTMATCH | FNM_CASEFOLD) == 0;
+    if (!is_wanted && fnmatch(LEFTOVERS, name, FNM_EXTMATCH) == 0)
+        return;
+    inclusion->has_match = true;
+    if (is_wanted || inclusion->reads_all)
+        include(self, inclusion, path, "*");
+    else
+        skip(self, inclusion, path, ORIGINS_OTHER_SUFFIX);
+}
+
+// As in a shell, no pattern matches a hidden file. Returns an error, or NULL.
+static const char *add_directory(struct assembler *self, struct inclusion *inclusion, int fd,
                                  const char *path, const char *pattern)
 {
     struct dirent **entries = NULL;
     int count = scandirat(fd, ".", &entries, NULL, compare_names);
     if (count < 0)
         return strerror(errno);
-    const char *suffix = pattern[strlen(pattern) - 1] == '*' ? "*.y?(a)ml" : "*";
+    const char *rest = strchrnul(pattern, '/');
+    pattern = arena_copy(self->arena, pattern, (size_t)(rest - pattern));
     for (int i = 0; i < count; i++) {
         const char *name = entries[i]->d_name;
-        if (!self->problems->count && name[0] != '.' && fnmatch(pattern, name, 0) == 0 &&
-            fnmatch(suffix, name, FNM_EXTMATCH | FNM_CASEFOLD) == 0) {
-            char *file = arena_take(self->arena, strlen(path) + strlen(name) + 2);
-            stpcpy(stpcpy(stpcpy(file, path), "/"), name);
-            include(self, at, file, "*");
-        }
+        if (!self->problems->count && name[0] != '.' && fnmatch(pattern, name, 0) == 0)
+            add_match(self, inclusion, path, name, pattern, rest);
         free(entries[i]);
     }
     free((void *)entries);
@@ -304,6 +390,7 @@ static int compare_sources(const void *a, const void *b)
 static const char *add_source(struct assembler *self, const char *path, const struct stat *status,
                               struct span text)
 {
+    mark_used(self, path);
     struct source *source = memory_need(sizeof(*source));
     *source = (struct source){.id = {status->st_dev, status->st_ino}, .is_open = true};
     struct source **known = (struct source **)tsearch(source, &self->sources, compare_sources);
@@ -320,7 +407,7 @@ static const char *add_source(struct assembler *self, const char *path, const st
     return NULL;
 }
 
-static const char *add_path(struct assembler *self, const struct tree_node *at, int fd,
+static const char *add_path(struct assembler *self, struct inclusion *inclusion, int fd,
                             const char *path, const char *pattern)
 {
     struct stat status;
@@ -330,7 +417,7 @@ static const char *add_path(struct assembler *self, const struct tree_node *at, 
     if (self->depth > DEPTH_MAX)
         return "includes are nested too deeply";
     if (S_ISDIR(status.st_mode))
-        return add_directory(self, at, fd, path, pattern);
+        return add_directory(self, inclusion, fd, path, pattern);
     if (!S_ISREG(status.st_mode))
         return "not a regular file";
     size_t size = 0;
@@ -341,14 +428,13 @@ static const char *add_path(struct assembler *self, const struct tree_node *at, 
     return error;
 }
 
-static void include(struct assembler *self, const struct tree_node *at, const char *path,
+static void include(struct assembler *self, struct inclusion *inclusion, const char *path,
                     const char *pattern)
 {
-    const struct config_assembly *options = self->options;
-    int fd = options->open ? options->open(path, options->context)
-                           : open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+    const struct tree_node *at = inclusion->at;
+    int fd = open_path(self, path);
     self->depth++;
-    const char *error = add_path(self, at, fd, path, pattern);
+    const char *error = add_path(self, inclusion, fd, path, pattern);
     self->depth--;
     if (fd >= 0)
         close(fd);
@@ -356,6 +442,15 @@ static void include(struct assembler *self, const struct tree_node *at, const ch
         problems_add(self->problems, at->line, at->column, NULL,
                      "cannot include %.*s: %s\ncorrect that file, or change `include`",
                      (int)strcspn(path, "\n"), path, error);
+}
+
+static void write_skipped(const struct assembler *self, FILE *out)
+{
+    for (void *it = json_object_iter(self->skipped); it;
+         it = json_object_iter_next(self->skipped, it)) {
+        if (!json_object_get(self->used, json_object_iter_key(it)))
+            fputs(json_string_value(json_object_iter_value(it)), out);
+    }
 }
 
 static char *assemble(struct assembler *self, struct span text, size_t *size)
@@ -384,6 +479,7 @@ static char *assemble(struct assembler *self, struct span text, size_t *size)
     }
     if (self->written_bytes == 0) // an empty directory of sites is not an empty file
         fputs("routes: []\n", out);
+    write_skipped(self, out);
     CHECK(fclose(out) == 0);
     tdestroy(self->sources, free);
     return self->whole.text;
@@ -428,10 +524,16 @@ bool config_assemble(const struct config_assembly *assembly, char **text, size_t
     if (!config_needs_assembly(span_of(*text, *size), assembly->ignores_revision))
         return true;
     struct arena arena = {.newest = NULL};
-    struct assembler self = {.options = assembly, .problems = problems, .arena = &arena};
+    struct assembler self = {.options = assembly,
+                             .problems = problems,
+                             .arena = &arena,
+                             .used = json_object(),
+                             .skipped = json_object()};
     char *whole = !assembly->open && monitor_is_attached()
                       ? ask_monitor(assembly->path, size, problems)
                       : assemble(&self, span_of(*text, *size), size);
+    json_decref(self.used);
+    json_decref(self.skipped);
     arena_fini(&arena);
     free(*text);
     *text = problems->count == 0 ? whole : NULL;
@@ -449,5 +551,9 @@ char *config_load_text(const char *path, size_t *size)
     if (text)
         config_assemble(&(struct config_assembly){.path = path}, &text, size, &problems);
     config_problems_fini(&problems);
+    if (text) {
+        *size = config_take_skipped(span_of(text, *size), NULL).size;
+        text[*size] = '\0';
+    }
     return text;
 }

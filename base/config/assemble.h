@@ -23,7 +23,11 @@ struct config_assembly {
 bool config_assemble(const struct config_assembly *assembly, char **text, size_t *size,
                      struct config_problems *problems);
 
-// As file_read(), but returns the assembled text.
+// An assembled text ends with comments on what `include` has skipped, so that these pass through a
+// monitor too. Adds them to `warnings`, which may be NULL, and returns the text without them.
+struct span config_take_skipped(struct span text, struct config_problems *warnings);
+
+// As file_read(), but returns the assembled text without those comments.
 char *config_load_text(const char *path, size_t *size);
 
 bool config_needs_assembly(struct span text, bool ignores_revision);

@@ -193,6 +193,7 @@ static enum error read_text(struct span text, struct read_options options, struc
         return ERROR_INVALID;
     }
     owned->warnings.warnings = true;
+    config_take_skipped(text, &owned->warnings);
     problems_sort(&owned->warnings);
     *config = &owned->config;
     return ERROR_NONE;

@@ -6,8 +6,11 @@
 #include "base/bytes/escape.h"
 #include "base/bytes/span_text.h"
 #include "base/check.h"
+#include "base/config/assemble.h"
+#include "base/config/problems_priv.h"
 
 #define MARK " #@ "
+#define SKIP "#skipped "
 
 struct span config_without_origins(struct span text)
 {
@@ -55,6 +58,55 @@ static struct origin parse_line(struct arena *arena, struct span line, const cha
     while (line.data[origin.indent] == ' ' || line.data[origin.indent] == '-')
         origin.indent++;
     return origin;
+}
+
+char *origins_format_skip(enum origins_skip reason, const char *path, const char *file,
+                          const struct tree_node *at)
+{
+    char *line = NULL;
+    size_t size = 0;
+    FILE *out = open_memstream(&line, &size);
+    CHECK(out);
+    fprintf(out, SKIP "%c", (int)reason);
+    escape_print(path, strlen(path), "", out);
+    origins_write_mark(out, file, at->line, at->column);
+    CHECK(fclose(out) == 0);
+    return line;
+}
+
+static void warn_of_skip(struct span line, struct config_problems *warnings)
+{
+    const uint8_t *end = memmem(line.data, line.size, MARK, strlen(MARK));
+    if (!end || end == line.data)
+        return;
+    struct arena arena = {.newest = NULL};
+    const char *file = "";
+    const struct origin origin = parse_line(&arena, line, &file);
+    const uint32_t index = warnings->count;
+    problems_add(warnings, origin.line, origin.column, NULL,
+                 line.data[0] == ORIGINS_NO_MATCH
+                     ? "no file matches %.*s\ncorrect the pattern, or remove it"
+                     : "`include` skips %.*s\nend its name with .yaml, or read every file with "
+                       "`include: {all: PATH}`",
+                 (int)(end - line.data - 1), (const char *)line.data + 1);
+    if (index < warnings->count)
+        warnings->items[index].file = strdup(file);
+    arena_fini(&arena);
+}
+
+struct span config_take_skipped(struct span text, struct config_problems *warnings)
+{
+    while (config_is_assembled(text)) {
+        const uint8_t *end = memrchr(text.data, '\n', text.size - 1);
+        size_t start = end ? (size_t)(end + 1 - text.data) : 0;
+        struct span line = span_of(text.data + start, text.size - 1 - start);
+        if (!span_take_prefix(&line, SKIP))
+            break;
+        if (warnings)
+            warn_of_skip(line, warnings);
+        text.size = start;
+    }
+    return text;
 }
 
 static const struct origin *of_line(const struct config_origins *origins, unsigned long line)

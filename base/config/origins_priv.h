@@ -35,6 +35,15 @@ struct config_origins {
 // Ends a line. `file` may be NULL.
 void origins_write_mark(FILE *out, const char *file, uint32_t line, uint32_t column);
 
+enum origins_skip {
+    ORIGINS_OTHER_SUFFIX = 's',
+    ORIGINS_NO_MATCH = 'm',
+};
+
+// Returns a line for config_take_skipped(), for free(). `at` is the item of `include` in `file`.
+char *origins_format_skip(enum origins_skip reason, const char *path, const char *file,
+                          const struct tree_node *at);
+
 // Call it after validation. It also translates the line numbers within the messages so far.
 void origins_read(struct reader *reader, struct span text);
 

@@ -292,8 +292,8 @@ static void add_nodes(json_t *root, json_t *definitions)
                   value_schema(&schema_node.fields[0]), "additionalProperties", "$ref",
                   "#/$defs/sections"));
     put(properties, CONFIG_INCLUDE_KEY,
-        json_pack("{s:s,s:[s,s,s],s:{s:s}}", "description", CONFIG_INCLUDE_HELP, "type", "string",
-                  "array", "null", "items", "type", "string"));
+        json_pack("{s:s,s:[s,s,s,s],s:{s:[s,s]}}", "description", CONFIG_INCLUDE_HELP, "type",
+                  "string", "object", "array", "null", "items", "type", "string", "object"));
     json_t *sections = json_object_get(definitions, "sections");
     put(sections, "type", json_pack("[s,s]", "object", "null"));
     put(json_object_get(properties, schema_nodes_key), "type",

@@ -3,6 +3,7 @@
 import json
 import os
 import pathlib
+import re
 import shutil
 import sys
 from unittest import mock
@@ -77,6 +78,32 @@ class Includes(OperationsTest):
             self.assertIn(f"z  ({self.sites}/0.yml:4)",
                           self.a.ctl("explain", "/a", self.a.file).stdout)
         self.assertIn(f"{self.main.parent}/www/f", self.a.ctl("explain", "/f", self.a.file).stdout)
+
+    def test_skipped_files_are_named(self):
+        self.put("shop.example.com", site("shop"))
+        self.put("shop.example.com.bak", "{")
+        self.start()
+        skip = f"`include` skips {self.sites}/shop.example.com"
+        for include, wanted, body in (
+                ("sites", [skip], "rest"), ("sites/*", [skip], "rest"),
+                ("[sites, sites/*.com]", [], "shop"), ("{all: sites/s*}", [], "shop"),
+                ("[sites/a.yaml, sites/*.no]", [f"no file matches {self.sites}/*.no"], "rest")):
+            self.main.write_text(MAIN.replace("sites", include))
+            for done in (self.check(), self.a.ctl("reload"),
+                         self.a.ctl("config", "check", self.a.file)):
+                self.assertEqual(wanted, re.findall(r"\w:3:\d+: (?:warning: )?(.*)", done.stderr))
+            self.assertEqual(body, self.get("shop").split()[0])
+
+    def test_a_pattern_matches_directories(self):
+        for name in "x", "y", "[x]", "empty":
+            (self.sites / name).mkdir()
+        for name, route in ("x", "x"), ("y", "y"), ("[x]", "z"):
+            self.put(f"{name}/weir.yaml", site(route))
+        self.start()
+        for include, wanted in ("*/weir.yaml", "xyz"), ("?/w*", "xy"), ("[x]/weir.yaml", "z"):
+            self.main.write_text(MAIN.replace("sites", f"sites/{include}"))
+            self.a.ctl("reload")
+            self.assertEqual(wanted, "".join(name for name in "xyz" if self.get(name) != "rest"))
 
     def test_a_route_that_inherits_a_guard_keeps_its_origin(self):
         self.put("login.yaml", "authentication: [{name: staff, basic: {file: users}}]\n"

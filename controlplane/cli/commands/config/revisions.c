@@ -140,8 +140,10 @@ enum cli_exit revisions_assemble(const char *path, size_t max, json_t **string)
     size_t size = json_string_length(*string);
     char *text = memcpy(memory_need(size + 1), json_string_value(*string), size);
     json_decref(*string);
-    config_assemble(&(struct config_assembly){.path = path, .ignores_revision = true}, &text, &size,
-                    &problems);
+    problems.warnings = config_assemble(
+        &(struct config_assembly){.path = path, .ignores_revision = true}, &text, &size, &problems);
+    if (text)
+        size = config_take_skipped(span_of(text, size), &problems).size;
     config_problems_print(&problems, path, stderr);
     config_problems_fini(&problems);
     if (size > max)
