@@ -93,17 +93,23 @@ static const struct schema_field *field_below(const struct schema_field *field,
 // A keyword, a URL or a word for a shell stays an error, and does not become the name of a file.
 static bool is_relative(const struct schema_field *field, const struct tree_node *node)
 {
-    if (!field || node->kind != TREE_TEXT || node->is_null || strchr("/~$-", node->text[0]) ||
-        secrets_is_mask(node))
+    if (!field || node->kind != TREE_TEXT || node->is_null ||
+        strchr("/~$-", external_secret_name(node)[0]) || secrets_is_mask(node))
         return false;
     if (node->tag)
-        return strcmp(node->tag, CONFIG_TAG_FILE) == 0 && !strchr(node->text, ':');
+        return strcmp(node->tag, CONFIG_TAG_FILE) == 0 && !strchr(external_secret_name(node), ':');
     field = field->record && field->record->scalar ? field->record->fields : field;
     if (field->type == SCHEMA_ENDPOINT)
         return node->text[0] == '.' && strchr(node->text, '/');
     return field->type == SCHEMA_PATH &&
            fnmatch("@(*:*|on|off|true|false|yes|no|none|stdout|stderr|syslog)", node->text,
                    FNM_EXTMATCH | FNM_CASEFOLD) != 0;
+}
+
+static const char *make_absolute(struct arena *arena, const char *file,
+                                 const struct tree_node *node)
+{
+    return external_secret_prefix(arena, node, join(arena, file, external_secret_name(node)));
 }
 
 static bool has_relative(const struct schema_field *field, const struct tree_node *node)
@@ -169,7 +175,7 @@ static void write_entry(struct writer *writer, const struct schema_field *field,
     fputs(node->key ? ": " : "- ", out);
     struct tree_node value = *node;
     if (is_relative(field, node))
-        value.text = join(writer->assembler->arena, writer->file, node->text);
+        value.text = make_absolute(writer->assembler->arena, writer->file, node);
     if (value.kind == TREE_TEXT && strchr(value.text, '/'))
         mark_used(writer->assembler, strchr(value.text, '/'));
     if (!node->first)

@@ -23,6 +23,21 @@ static const void *key_of(const struct schema_field *field, const void *at)
     return field->type == SCHEMA_TEXT ? *(const char *const *)at : at;
 }
 
+const char *external_secret_name(const struct tree_node *node)
+{
+    const char *space = node->tag ? strrchr(node->text, ' ') : NULL;
+    return space ? space + 1 : node->text;
+}
+
+const char *external_secret_prefix(struct arena *arena, const struct tree_node *node,
+                                   const char *value)
+{
+    size_t size = (size_t)(external_secret_name(node) - node->text);
+    char *whole = arena_take(arena, size + strlen(value) + 1);
+    stpcpy(mempcpy(whole, node->text, size), value);
+    return whole;
+}
+
 static bool check_reference(struct reader *reader, const struct schema_field *field,
                             const struct tree_node *node, char **name, struct value_fault *fault)
 {
@@ -30,8 +45,9 @@ static bool check_reference(struct reader *reader, const struct schema_field *fi
     if (!field->secret)
         return value_fail(fault, "this key is not a secret", "write the value itself");
     bool is_file = strcmp(node->tag, CONFIG_TAG_FILE) == 0;
-    return (string_starts_with(node->text, is_file ? "/" : CONFIG_SECRET_PREFIX) &&
-            value_parse(&word, node->text, reader->model, (void *)name, fault)) ||
+    const char *text = external_secret_name(node);
+    return (string_starts_with(text, is_file ? "/" : CONFIG_SECRET_PREFIX) &&
+            value_parse(&word, text, reader->model, (void *)name, fault)) ||
            value_fail(fault, is_file ? "invalid path" : "invalid name",
                       "start it with %s, and use at most 255 ASCII characters and no spaces",
                       is_file ? "/" : CONFIG_SECRET_PREFIX);
@@ -72,12 +88,15 @@ bool external_secret_parse(struct reader *reader, const struct schema_field *fie
     const char *stand_in = field->type == SCHEMA_TEXT ? "/" CONFIG_MASK : "1";
     if (!check_reference(reader, field, node, &secret->name, &fault) ||
         !read_secret(reader, secret, &fault) ||
-        !value_parse(field, secret->value[0] ? secret->value : stand_in, reader->model, at,
-                     &fault)) {
+        !value_parse(field,
+                     secret->value[0] ? external_secret_prefix(reader->scratch, node, secret->value)
+                                      : stand_in,
+                     reader->model, at, &fault)) {
         problems_add(reader->problems, node->line, node->column, NULL, "%s %s: %s\n%s", node->tag,
                      secret->name ? secret->name : "...", fault.message, fault.remedy);
         return false;
     }
+    secret->text = arena_copy(reader->model, node->text, strlen(node->text));
     secret->key = key_of(field, at);
     CHECK(tsearch(secret, &origins->secrets_by_key, compare_keys));
     origins->secrets = secret;

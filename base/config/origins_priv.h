@@ -20,7 +20,8 @@ struct external_secret {
     const void *at;    // in the model
     const char *tag;   // CONFIG_TAG_ENV or CONFIG_TAG_FILE
     char *name;        // of the variable or file
-    const char *value; // empty if it was not read
+    const char *text;  // after the tag: a prefix of the value, and then the name
+    const char *value; // without the prefix; empty if it was not read
     bool is_of_health;
     struct external_secret *next;
 };
@@ -59,6 +60,11 @@ bool assemble_is_needed(const struct tree_node *root, bool ignores_revision);
 
 // external_secrets.c
 
+// Returns the last word of a value with a tag, which names the secret, or else the whole value.
+const char *external_secret_name(const struct tree_node *node);
+// Returns the words before that name, followed by `value`.
+const char *external_secret_prefix(struct arena *arena, const struct tree_node *node,
+                                   const char *value);
 // Parses a value with a tag. Returns false if it must not be checked further.
 bool external_secret_parse(struct reader *reader, const struct schema_field *field,
                            const struct tree_node *node, void *at);

@@ -55,6 +55,13 @@ static bool parse(struct reader *reader, const struct schema_field *field,
     if (node->tag)
         return external_secret_parse(reader, field, node, at);
     bool is_valid = value_parse(field, node->text, reader->model, at, &fault);
+    if (strstr(node->text, CONFIG_TAG_ENV " ") || strstr(node->text, CONFIG_TAG_FILE " ")) {
+        problems_add(is_valid ? reader->warnings : reader->problems, node->line, node->column, NULL,
+                     "`%s` contains `!env` or `!file` as text, so no secret is read\nwrite the tag "
+                     "first and outside quotes, as in `!env Bearer " CONFIG_SECRET_PREFIX "TOKEN`",
+                     field->key);
+        return is_valid;
+    }
     if (has_placeholder(node->text)) { // the value may be a secret, so it is not quoted
         problems_add(is_valid ? reader->warnings : reader->problems, node->line, node->column, NULL,
                      "`%s` contains `${...}`, which is not read from the environment\nthe text is "

@@ -516,7 +516,7 @@ void value_format(const struct schema_field *field, const void *at, const struct
 {
     const struct external_secret *secret = external_secret_find(config, field, at);
     if (secret) {
-        snprintf(out, VALUE_TEXT_SIZE, "%s %s", secret->tag, secret->name);
+        snprintf(out, VALUE_TEXT_SIZE, "%s %s", secret->tag, secret->text);
         return;
     }
     switch (field->type) {

@@ -55,7 +55,7 @@ static void print_value(const struct printer *printer, const struct schema_field
     const struct external_secret *secret = external_secret_find(printer->config, field, at);
     if (secret)
         tree_write_value(printer->out,
-                         &(struct tree_node){.tag = secret->tag, .text = secret->name});
+                         &(struct tree_node){.tag = secret->tag, .text = secret->text});
     else
         print_text(printer->out, field, text, field->list);
 }

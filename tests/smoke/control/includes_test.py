@@ -116,6 +116,18 @@ class Includes(OperationsTest):
                  "[{regex: !env WEIR_SECRET_B, value: '{1}'}]}]\n" + site("m", "'{map:m}'"))
         self.assertIn("Some secrets", self.a.ctl("explain", "/m", self.a.file).stderr)
 
+    def test_a_secret_takes_a_prefix_and_a_misplaced_tag_is_reported(self):
+        self.start()
+        for value, wanted in (("!env Bearer WEIR_SECRET_A", "Bearer hidden-a"),
+                              ("!file 'Basic key'", "Basic hidden-one"),
+                              ("!file Token key", "Token hidden-one"), ("Hi!env", "Hi!env"),
+                              ("Bearer !env WEIR_SECRET_A", None), ("'!file key'", None)):
+            self.put("c.yaml", site("c", value))
+            done = self.a.ctl("reload")
+            self.assertEqual(not wanted, "no secret is read" in done.stderr, value)
+            self.assertEqual("c " + (wanted or value.strip("'")), self.get("c"))
+            self.assertNotIn("hidden", done.stdout + self.a.ctl("show", "config").stdout)
+
     def test_problems_name_their_file(self):
         os.mkfifo(self.sites / "pipe")
         self.put("empty", "\n")
