@@ -327,6 +327,31 @@ static bool route_covers(const struct config *config, const struct config_http_r
     return applies;
 }
 
+static bool redirects_all_to_https(const struct config_http_route *route)
+{
+    return route->answer.to && strncasecmp(route->answer.to, "https://", 8) == 0 &&
+           !config_route_has_paths(route) && !config_route_has_conditions(route) &&
+           !config_route_is_named(route) && route->host_pattern_count == 0;
+}
+
+// A route for all hosts, for some clients or for named listeners is taken as an intended exception.
+static bool hides_redirect(const struct config *config, const struct config_http_route *route,
+                           const struct config_http_route *redirect)
+{
+    if (!redirects_all_to_https(redirect) || route->listener_count > 0 ||
+        route->answer.status >= 300 || route->host_count + route->host_pattern_count == 0 ||
+        route->internal == CONFIG_ON || config_route_has_conditions(route))
+        return false;
+    bool shares_host = redirect->host_count == 0;
+    for (uint32_t i = 0; i < route->host_count; i++)
+        shares_host |=
+            list_covers(redirect->hosts, redirect->host_count, &route->hosts[i], 1, host_covers);
+    bool is_plain = redirect->listener_count > 0;
+    for (uint32_t i = 0; i < redirect->listener_count; i++)
+        is_plain &= config->listeners[redirect->listeners[i]].tls.certificate_count == 0;
+    return shares_host && is_plain;
+}
+
 // Comparing all pairs is quadratic, so it stops after this much work: about 2,000 simple routes.
 #define SHADOW_STEPS_MAX 6000000
 
@@ -343,6 +368,11 @@ static void review_order(struct reader *reader)
              earlier++) {
             steps -= 1 + (earlier->host_count * (1 + (route->host_count / 16))) +
                      earlier->path_count + earlier->prefix_count + earlier->listener_count;
+            if (hides_redirect(config, earlier, route))
+                warn(reader, validate_node_of(reader, earlier->name, earlier),
+                     "this route also serves plain HTTP, because it precedes the redirect %s\n"
+                     "move the redirect before this route or its `include`, or set `listeners`",
+                     route->name);
             if (!route_covers(config, earlier, route))
                 continue;
             warn(reader, validate_node_of(reader, route->name, route),

@@ -111,6 +111,17 @@ class Includes(OperationsTest):
         self.put("users", "ada:{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ=")
         self.assertIn("a.yaml:3)", self.a.ctl("explain", "http://h:8081/a", self.a.file).stdout)
 
+    def test_a_site_before_the_redirect_to_https_is_reported(self):
+        redirect = ("routes: [{name: to-https, listeners: web, "
+                    "respond: {status: 308, location: 'https://{host}{target}'}}]\n")
+        include = "include: sites\n"
+        for main, keys, count in ((include + redirect, "", 1), (redirect + include, "", 0),
+                                  (include + redirect, "listeners: web,", 0)):
+            self.main.write_text(main)
+            self.put("c.yaml", f"routes: [{{name: c, hosts: c, {keys} respond: {{status: 200}}}}]")
+            done = self.check()
+            self.assertEqual((0, count), (done.returncode, done.stderr.count("serves plain HTTP")))
+
     def test_explain_works_without_the_secrets(self):
         self.put("m.yaml", "maps: [{name: m, from: '{path}', entries: "
                  "[{regex: !env WEIR_SECRET_B, value: '{1}'}]}]\n" + site("m", "'{map:m}'"))
