@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/config/assemble.h"
@@ -136,13 +137,22 @@ static bool can_change(const struct privilege_user *user, const struct stat *sta
     return status->st_uid == user->uid || (status->st_mode & (is_in_group ? S_IWGRP : S_IWOTH));
 }
 
+// The mode on a read-only mount says nothing: that of a Kubernetes ConfigMap is 0777. Weir's units
+// are the exception, because ProtectSystem= makes a mount read-only for one daemon alone.
+static bool is_read_only(int fd)
+{
+    struct statvfs mount;
+    return !getenv("RUNTIME_DIRECTORY") && fstatvfs(fd, &mount) == 0 && (mount.f_flag & ST_RDONLY);
+}
+
 int trust_open_config(const char *path, const void *user)
 {
     struct stat status;
     int fd = monitor_open_path(path, &status);
     if (fd < 0)
         return -1;
-    if (!(S_ISREG(status.st_mode) || S_ISDIR(status.st_mode)) || can_change(user, &status))
+    if (!(S_ISREG(status.st_mode) || S_ISDIR(status.st_mode)) ||
+        (can_change(user, &status) && !is_read_only(fd)))
         return fail(fd, EPERM);
     return trust_reopen(fd, O_RDONLY);
 }

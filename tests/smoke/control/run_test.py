@@ -163,6 +163,17 @@ class Run(harness.LabTest):
             self.ends("kill $pid", 0)
             self.assertEqual(orders, len(ca.orders()))
 
+    def test_a_read_only_mount_cannot_be_changed(self):
+        self.expect("mkdir -m 777 sites && mount --bind sites sites")
+        self.write(site("one"), "sites/a")
+        self.write("include: sites")
+        for before in "", "mount -o remount,bind,ro sites; RUNTIME_DIRECTORY=/run/weir":
+            self.assertIn("cannot change",
+                          self.terminal.type(f"{before} timeout 20 weirctl run a.yaml")[1])
+        self.start()
+        self.expect("weirctl reload")
+        self.serves("one")
+
     def test_refusals(self):
         self.assertIn("`node.socket`", self.terminal.type("weirctl run a.yaml --socket s")[1])
         for text, before, code, words in (
