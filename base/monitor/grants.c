@@ -28,6 +28,13 @@ struct grants {
     char text[];
 };
 
+// A directory as high up as /etc or /root is not Weir's alone.
+static bool is_below(const char *path, const char *directory)
+{
+    return directory[0] && strchr(directory + 1, '/') && string_starts_with(path, directory) &&
+           path[strlen(directory)] == '/';
+}
+
 bool monitor_is_meant_for_weir(const char *path, const char *config_path)
 {
     static const char *const directories[] = {"/etc/weir/", "/etc/ssl/", "/etc/letsencrypt/"};
@@ -37,10 +44,15 @@ bool monitor_is_meant_for_weir(const char *path, const char *config_path)
         if (string_starts_with(path, directories[i]))
             return true;
     }
-    // The directory of the configuration counts too, unless it is as high up as /etc or /root.
-    const char *end = config_path[0] == '/' ? strrchr(config_path, '/') : NULL;
-    return end > config_path && end != strchr(config_path + 1, '/') &&
-           strncmp(path, config_path, (size_t)(end + 1 - config_path)) == 0;
+    // The configuration's directory counts under both of its names.
+    char directory[PATH_MAX];
+    char target[PATH_MAX];
+    (void)snprintf(directory, sizeof(directory), "%s", config_path);
+    if (directory[0] != '/')
+        return false;
+    *strrchr(directory, '/') = '\0';
+    return is_below(path, directory) ||
+           (directory[0] && monitor_resolve(directory, target) && is_below(path, target));
 }
 
 // Root has assigned a disk to Weir with --format-log or --format-cache, or by a start on it.

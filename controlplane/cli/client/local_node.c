@@ -31,8 +31,8 @@ static bool find_home(char home[static FOLDER_PATH_SIZE])
     return geteuid() == 0 || folder_path(FOLDER_STATE, "", home);
 }
 
-// The last name is not resolved, because a deployment may replace a symbolic link.
-static void make_absolute(const char *path, char absolute[static PATH_MAX])
+// Resolves all of a relative path but its last name.
+static void resolve_directory(const char *path, char absolute[static PATH_MAX])
 {
     char copy[PATH_MAX];
     const char *slash = strrchr(path, '/');
@@ -42,6 +42,48 @@ static void make_absolute(const char *path, char absolute[static PATH_MAX])
                    size && slash ? slash + 1 : path);
 }
 
+// Keeps the symbolic links after the last `..`, because a deployment may replace them.
+static void make_absolute(const char *path, char absolute[static PATH_MAX])
+{
+    char copy[PATH_MAX];
+    char longer[(2 * PATH_MAX) + 1];
+    (void)snprintf(copy, sizeof(copy), "%s", path);
+    if (path[0] == '/' || !getcwd(absolute, PATH_MAX)) {
+        memcpy(absolute, copy, PATH_MAX);
+        return;
+    }
+    for (char *rest = copy; rest;) {
+        const char *name = strsep(&rest, "/");
+        stpcpy(stpcpy(stpcpy(longer, absolute), absolute[1] ? "/" : ""), name);
+        if (strcmp(name, "..") == 0)
+            file_resolve(longer, absolute);
+        else if (name[0] && strcmp(name, ".") != 0)
+            (void)snprintf(absolute, PATH_MAX, "%.*s", PATH_MAX - 1, longer);
+    }
+}
+
+static uint32_t hash_path(const char *path)
+{
+    return (uint32_t)siphash24((struct siphash_key){0, 0}, path, strlen(path));
+}
+
+// Release 0.4.0 names a node after its resolved directory. Such a node keeps its ID, in a link that
+// outlasts the next deployment.
+static uint32_t find_id(const char *home, const char *path, const char *absolute)
+{
+    char name[PATH_MAX];
+    char resolved[PATH_MAX];
+    char target[16] = "";
+    resolve_directory(path, resolved);
+    (void)snprintf(name, sizeof(name), HOME NODES "%08x", home, hash_path(resolved));
+    bool has_state = access(name, F_OK) == 0;
+    (void)snprintf(name, sizeof(name), HOME NODES "%08x", home, hash_path(absolute));
+    if (readlink(name, target, sizeof(target) - 1) == 8 && !strchr(target, '/'))
+        return (uint32_t)strtoul(target, NULL, 16);
+    (void)snprintf(target, sizeof(target), "%08x", hash_path(resolved));
+    return hash_path(has_state && symlink(target, name) == 0 ? resolved : absolute);
+}
+
 bool local_node_init(struct local_node *node, const char *path)
 {
     char home[FOLDER_PATH_SIZE];
@@ -49,7 +91,7 @@ bool local_node_init(struct local_node *node, const char *path)
         return false;
     make_absolute(path, node->file);
     const char *runtime = geteuid() == 0 ? "/run/weir/" : home;
-    uint32_t id = (uint32_t)siphash24((struct siphash_key){0, 0}, node->file, strlen(node->file));
+    uint32_t id = find_id(home, path, node->file);
     (void)snprintf(node->sockets.dataplane, PATH_MAX, HOME "%08x/data.sock", runtime, id);
     (void)snprintf(node->sockets.controlplane, PATH_MAX, HOME "%08x/control.sock", runtime, id);
     (void)snprintf(node->state, PATH_MAX, HOME NODES "%08x", home, id);
@@ -84,7 +126,7 @@ static bool make_directories(const char *path)
 bool local_node_claim(struct local_node *node, const char *socket)
 {
     struct local_sockets *sockets = &node->sockets;
-    make_absolute(socket, sockets->dataplane);
+    resolve_directory(socket, sockets->dataplane);
     if (!make_directories(node->record) || !make_directories(sockets->controlplane))
         return false;
     int fd = open(node->record, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);

@@ -39,8 +39,8 @@ class Run(harness.LabTest):
     def write(self, text, name="a"):
         self.expect(f"cat >{name}.yaml <<'EOF'\n{text}\nEOF")
 
-    def start(self, under=""):
-        self.expect(f": >a.log; {under} $AS weirctl run a.yaml >>a.log & pid=$!")
+    def start(self, under="", file="a.yaml"):
+        self.expect(f": >a.log; {under} $AS weirctl run {file} >>a.log & pid=$!")
         self.expect("grep 'ready.*member' a.log")
 
     def ends(self, command, code):
@@ -127,6 +127,19 @@ class Run(harness.LabTest):
         self.ends("kill $pid", 0)
         self.start("WEIR_SECRET_A=a")
         self.expect("grep 'no included file is read' a.log")
+
+    def test_a_moved_link_takes_effect_and_keeps_the_state(self):
+        self.expect("mkdir one two three && ln -s one current")
+        for name in "one", "two", "three":
+            self.write(site(name), f"{name}/a")
+        self.start(file="one/a.yaml")  # the state that release 0.4.0 has for current/a.yaml
+        self.expect("weirctl kv put key kept")
+        for name in "two", "three":
+            self.ends("kill $pid", 0)
+            self.start(file="./current/a.yaml")
+            self.expect(f"ln -sfn {name} current && weirctl reload")
+            self.serves(name)
+            self.expect("weirctl kv get key | grep kept")
 
     def test_two_nodes_of_a_user(self):
         self.become_user()
