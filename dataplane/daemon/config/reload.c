@@ -31,11 +31,14 @@ static uint64_t source_hash(const struct config *config)
     return siphash24((struct siphash_key){0, 0}, text.data, text.size);
 }
 
+static uint64_t loaded_hash(const struct daemon *daemon)
+{
+    return daemon->source_hash ? daemon->source_hash : source_hash(daemon->config);
+}
+
 void daemon_tell_source(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
-    const struct daemon *daemon = context;
-    uint64_t hash = daemon->source_hash ? daemon->source_hash : source_hash(daemon->config);
-    reply->result = json_pack("{s:I}", "hash", (json_int_t)hash);
+    reply->result = json_pack("{s:I}", "hash", (json_int_t)loaded_hash(context));
 }
 
 void daemon_tell_revision(const struct daemon *daemon)
@@ -313,6 +316,7 @@ static void reload(struct daemon *daemon, struct ipc_reply *reply)
 void daemon_reload(struct daemon *daemon, struct ipc_reply *reply)
 {
     bool is_managed = daemon->config->revision > 0; // a control plane wrote the file
+    const uint64_t previous_hash = loaded_hash(daemon);
     reply->postponed = daemon->precompile.running || upgrade_is_active(daemon);
     if (!reply->postponed)
         reload(daemon, reply);
@@ -328,7 +332,8 @@ void daemon_reload(struct daemon *daemon, struct ipc_reply *reply)
     if (json_array_size(json_object_get(reply->result, "changes")) == 0)
         warnings_add_assembled(reply->result, daemon);
     if (is_managed)
-        json_object_set_new(reply->result, "managed", json_true());
+        json_object_update_new(reply->result, json_pack("{s:b, s:b}", "managed", true, "same_text",
+                                                        previous_hash == daemon->source_hash));
 }
 
 static enum error rehearse_planes(const struct daemon *daemon, const struct config *config,

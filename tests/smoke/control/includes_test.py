@@ -238,6 +238,14 @@ class Includes(OperationsTest):
         self.main.write_text("revision: 9\n" + MAIN)
         self.assertIn("`include` cannot be used here", self.check().stderr)
 
+    def test_a_rotated_secret_is_no_edit(self):
+        self.start()
+        self.a.ctl("config", "commit", self.a.file)
+        self.put("key", "hidden-two")
+        self.assertNotIn("next commit", self.a.ctl("reload").stderr)
+        self.main.write_text(self.main.read_text().replace("body: rest", "body: edit"))
+        self.assertIn("next commit", self.a.ctl("reload").stderr)
+
     def test_the_api_reaches_no_other_variable_or_file(self):
         self.start()
         self.a.ctl("config", "commit", self.a.file)
