@@ -1,5 +1,8 @@
 // Secrets written as `!env NAME` or `!file PATH`. The text keeps the reference, and only the model
 // gets the value. value_format() writes the reference, so no printout or diff has the value.
+#include "base/config/external_secrets.h"
+
+#include <ctype.h>
 #include <search.h>
 #include <stdlib.h>
 
@@ -10,6 +13,8 @@
 #include "base/config/origins_priv.h"
 #include "base/config/problems_priv.h"
 #include "base/config/value_priv.h"
+
+#define WORD_SIZE_MIN 3
 
 static int compare_keys(const void *left, const void *right)
 {
@@ -126,6 +131,22 @@ bool config_same_source(const struct config *a, const struct config *b)
     for (; one && other && strcmp(one->value, other->value) == 0; one = one->next)
         other = other->next;
     return !one && !other && span_equal(config_source(a), config_source(b));
+}
+
+bool config_reveals_secret(const struct config *config, const char *text, const char *known)
+{
+    for (const struct external_secret *it = config->origins->secrets; it; it = it->next) {
+        for (const char *word = it->value; *word;) {
+            size_t size = 0;
+            while (isalnum((uint8_t)word[size]))
+                size++;
+            if (size >= WORD_SIZE_MIN && memmem(text, strlen(text), word, size) &&
+                !memmem(known, strlen(known), word, size))
+                return true;
+            word += size > 0 ? size : 1;
+        }
+    }
+    return false;
 }
 
 json_t *config_health_secrets(const struct config *config)

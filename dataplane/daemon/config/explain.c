@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "base/config/config.h"
+#include "base/config/edit/secrets.h"
+#include "base/config/external_secrets.h"
 #include "base/config/features/access/access.h"
 #include "base/config/features/authentication/authentication.h"
 #include "base/config/model/guards.h"
@@ -347,6 +349,13 @@ static json_t *run_request(const struct config *config, const struct config_list
     return self.result;
 }
 
+static void mask_secret(const struct config *config, const char *head, json_t *object,
+                        const char *key)
+{
+    if (config_reveals_secret(config, get_text_or(object, key, ""), head))
+        json_object_set_new(object, key, json_string(CONFIG_MASK));
+}
+
 static json_t *explain(const struct config *config, const json_t *request)
 {
     struct ipc_reply reply = {.fd = -1};
@@ -363,7 +372,12 @@ static json_t *explain(const struct config *config, const json_t *request)
                             : "no listener speaks the URL's scheme",
                        "name an HTTP listener with --listener");
     char *head = write_head(request, &url);
-    json_t *result = head ? run_request(config, listener, &client, head) : NULL;
+    if (!head)
+        return NULL;
+    json_t *result = run_request(config, listener, &client, head);
+    mask_secret(config, head, result, "target");
+    JSON_FOR_EACH (step, json_object_get(result, "steps"))
+        mask_secret(config, head, step, "path");
     free(head);
     return result;
 }

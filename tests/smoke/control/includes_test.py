@@ -122,6 +122,13 @@ class Includes(OperationsTest):
             done = self.check()
             self.assertEqual((0, count), (done.returncode, done.stderr.count("serves plain HTTP")))
 
+    def test_explain_masks_a_secret_target(self):
+        self.put("hook", "/hook/hidden{path}")
+        for path, wanted in ("!file hook", "__masked__"), ("/open", "/open"):
+            self.put("c.yaml", "backends: [{name: c, servers: [{address: '127.0.0.1:9001'}]}]\n"
+                     f"routes: [{{name: c, backend: c, rewrite: {{path: {path}}}}}]")
+            self.assertEqual(wanted, self.a.ask("explain", "/hook", self.a.file)["target"])
+
     def test_explain_works_without_the_secrets(self):
         self.put("m.yaml", "maps: [{name: m, from: '{path}', entries: "
                  "[{regex: !env WEIR_SECRET_B, value: '{1}'}]}]\n" + site("m", "'{map:m}'"))
