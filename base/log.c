@@ -2,7 +2,9 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -82,16 +84,6 @@ static const char *priority_of(enum log_level level, int fd)
     return strcmp(stream, journal) == 0 ? priorities[level] : "";
 }
 
-void log_print(enum log_level level, const char *text)
-{
-    const char *priority = priority_of(level, STDERR_FILENO);
-    while (*text) {
-        int length = (int)strcspn(text, "\n");
-        fprintf(stderr, "%s%.*s\n", priority, length, text);
-        text += length + (text[length] == '\n');
-    }
-}
-
 // Returns false if the reader has stalled. O_NONBLOCK would also apply to other processes. Where
 // the kernel lacks RWF_NOWAIT, another writer can take the space between poll() and write().
 static bool write_within(int fd, const char *bytes, size_t size, int wait_ms)
@@ -141,6 +133,25 @@ static bool report_dropped(void)
         return true;
     atomic_fetch_add(&dropped_lines, count);
     return false;
+}
+
+// While SIGTERM is blocked, a stalled reader would keep the process from ever stopping.
+void log_print(enum log_level level, const char *text)
+{
+    const char *priority = priority_of(level, STDERR_FILENO);
+    sigset_t blocked;
+    pthread_sigmask(SIG_BLOCK, NULL, &blocked);
+    const int wait_ms = sigismember(&blocked, SIGTERM) ? READER_WAIT_MS : -1;
+    while (*text) {
+        char line[2 * PIPE_BUF];
+        size_t length = strcspn(text, "\n");
+        size_t room = sizeof(line) - PRIORITY_SIZE - 2;
+        length = length < room ? length : room;
+        const char *end = stpcpy(mempcpy(stpcpy(line, priority), text, length), "\n");
+        if (!report_dropped() || !write_within(STDERR_FILENO, line, (size_t)(end - line), wait_ms))
+            atomic_fetch_add(&dropped_lines, 1);
+        text += length + (text[length] == '\n');
+    }
 }
 
 void log_write(struct log_limit *limit, enum log_level level, const char *event,

@@ -62,6 +62,31 @@ class Run(harness.LabTest):
             self.serves("two")
             self.ends(command, code)
 
+    def test_sighup_while_the_file_is_read(self):
+        self.write(site("one"))
+        # A lease makes the first open() of the file wait.
+        self.write("""import fcntl, signal, subprocess, sys
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGIO])
+with open("a.yaml") as file:
+    fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+    node = subprocess.Popen(sys.argv[1:])
+    signal.sigwait([signal.SIGIO])
+    node.send_signal(signal.SIGHUP)
+sys.exit(node.wait())""", "early")
+        self.start("python3 early.yaml")
+        self.ends("kill $(pgrep -P $pid)", 0)
+
+    def test_an_unread_pipe_does_not_block_the_stop(self):
+        self.write(site("one", stream={"access-log": {"path": "/dev/stdout"}}))
+        self.expect("mkfifo pipe && exec 3<>pipe && "
+                    "! dd if=/dev/zero of=pipe bs=4k count=999 oflag=nonblock")
+        self.expect("weirctl run a.yaml >pipe & pid=$!")
+        self.expect("weirctl token list")
+        self.serves("one")
+        self.ends("kill $pid", 0)
+        self.write(site("one").replace('"user": "weir"', '"hash-seed": !file missing'))
+        self.assertEqual(4, self.terminal.type("timeout -k 1 20 weirctl run a.yaml >pipe")[0])
+
     def test_a_successor_outlives_a_crash_in_the_upgrade(self):
         for body, code in ("two", 0), (["not a text"], 4):
             self.write(site("one"))

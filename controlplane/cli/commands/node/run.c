@@ -85,6 +85,7 @@ static enum cli_exit run_file(const struct invocation *invocation)
     struct local_node node;
     const char *file = node.file;
     struct stat status;
+    supervisor_defer_signals();
     if (options_given(invocation->options, &option_socket))
         return CLI_FAIL(CLI_USAGE,
                         "`run` does not use --socket\n  set `node.socket` in the file\n");

@@ -144,6 +144,16 @@ static bool reap(struct supervisor *supervisor)
     return true;
 }
 
+void supervisor_defer_signals(void)
+{
+    sigset_t signals;
+    sigemptyset(&signals);
+    sigaddset(&signals, SIGHUP);
+    sigaddset(&signals, SIGUSR1);
+    sigaddset(&signals, SIGUSR2);
+    sigprocmask(SIG_BLOCK, &signals, NULL);
+}
+
 static int open_signals(void)
 {
     static const int numbers[] = {SIGCHLD, SIGHUP, SIGINT, SIGTERM, SIGUSR1, SIGUSR2, 0};
