@@ -192,12 +192,17 @@ sys.exit(node.wait())""", "early")
         self.expect(f"install {ca.settings['ca-file']} ca.pem")
         settings = json.dumps({**ca.settings, "ca-file": "/run/site/ca.pem"})
         self.write(text.replace("{email: ops@example.com}", settings))
+        self.expect("userdel -f weir; userdel -f weir-control; "
+                    f"grep ^useradd {ROOT}/README.md | sh -e")
         for orders in 1, 1, 2, 2:
             if orders == 2:
                 self.become_user()
             self.start()
             self.expect("$AS weirctl acme list | grep 'site *valid'")
+            if orders == 1:  # these two depend on the machine
+                self.expect("! grep -v -e Landlock -e 'open file limit' a.log | grep warning")
             self.expect(f"curl --cacert {ca.root} --connect-to ::127.0.0.1: https://example.com")
+            self.expect("curl -ksi https://127.0.0.1 | grep '^HTTP.* 404'")
             self.ends("kill $pid", 0)
             self.assertEqual(orders, len(ca.orders()))
 

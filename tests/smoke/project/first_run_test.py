@@ -33,6 +33,7 @@ class FirstRun(harness.LabTest):
                   if block.language in ("sh", "console") for command, _ in pages.commands(block)]
         # CI runs `make test` itself, and control/run_test.py runs the site.
         self.assertEqual([first.text.strip(), "make test", "useradd --system weir",
+                          "useradd --system weir-control",
                           "build/controlplane/cli/weirctl run site.yaml"], readme)
 
         self.terminal.run_block(first)
