@@ -1,0 +1,34 @@
+// What the API and the metrics read of a node's updates.
+#include "controlplane/daemon/node/node_priv.h"
+
+uint64_t node_revision(const struct node *node)
+{
+    return node->self.runs;
+}
+
+uint64_t node_changes(const struct node *node)
+{
+    return node->changes;
+}
+
+const char *node_members_refused(const struct node *node)
+{
+    return node->members_refused;
+}
+
+uint64_t node_refusals(const struct node *node)
+{
+    return node->refusals;
+}
+
+bool node_is_updating(const struct node *node)
+{
+    return node->client || !LIST_EMPTY(&node->render.inbox.jobs);
+}
+
+const char *node_refused_update(const struct node *node)
+{
+    if (node->self.refused && node->self.runs != commit_active(node->options.commit))
+        return "revision";
+    return node->members_refused[0] ? "discovery" : NULL;
+}
