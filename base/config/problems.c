@@ -6,6 +6,7 @@
 
 #include "base/bytes/escape.h"
 #include "base/check.h"
+#include "base/config/causes_priv.h"
 
 #define WORDS_BYTES_MAX 80u
 
@@ -46,8 +47,9 @@ void problems_add(struct config_problems *problems, uint32_t line, uint32_t colu
         return;
     }
     if (!problems->items) {
-        problems->items = calloc(CONFIG_PROBLEMS_MAX, sizeof(*problems->items));
-        CHECK(problems->items);
+        struct problem_store *store = calloc(1, sizeof(*store));
+        CHECK(store);
+        problems->items = store->items;
     }
     struct config_problem *problem = &problems->items[problems->count++];
     problem->rank = CONFIG_PROBLEM_OTHER;

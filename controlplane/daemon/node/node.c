@@ -18,6 +18,7 @@
 #include "controlplane/daemon/node/effects.h"
 #include "controlplane/daemon/node/node_note.h"
 #include "controlplane/daemon/node/node_priv.h"
+#include "controlplane/daemon/node/refusal.h"
 #include "controlplane/daemon/node/trial.h"
 
 #define LOOK_NS     (10ull * NANOSECONDS_PER_MILLISECOND)
@@ -283,14 +284,17 @@ static void ask_for_upgrade(struct node *node, uint64_t now_ns)
 static void take_refusal(struct node *node, const json_t *refusal, uint64_t now_ns)
 {
     const char *needs = get_text_or(json_object_get(refusal, "details"), "needs", NULL);
-    const char *message = get_text_or(refusal, "message", "no reason given");
+    char message[COMMIT_REASON_MAX];
+    refusal_describe(refusal, message);
+    if (!is_of_members(node))
+        node->cause = refusal_cause(refusal);
     if (node->phase == PHASE_UPGRADING) {
         refuse(node, message, RETRY_AFTER_RESTART, now_ns);
     } else if (!needs) {
         refuse(node, message, RETRY_SOON, now_ns);
     } else if (!node->is_applying || node->apply.has_restarted) {
         char why[COMMIT_REASON_MAX];
-        snprintf(why, sizeof(why), "%s: run `weirctl config apply` on this node", message);
+        snprintf(why, sizeof(why), "%.4000s: run `weirctl config apply` on this node", message);
         refuse(node, node->is_applying ? message : why, RETRY_AFTER_RESTART, now_ns);
     } else if (strcmp(needs, "upgrade") == 0) {
         ask_for_upgrade(node, now_ns);
@@ -445,6 +449,7 @@ static void activate(struct node *node, uint64_t revision, uint64_t now_ns)
         return;
     }
     node->revision = revision;
+    node->cause = error && !lack[0] ? REFUSAL_NOT_RENDERED : 0;
     json_decref(node->effects);
     node->effects = !error && (node->is_applying || node->rehearsal.revision != revision)
                         ? effects_of(&node->options, node->self.runs, revision, span_of(text, size))
@@ -677,7 +682,7 @@ void node_turn(struct node *node, bool is_plane_stuck, uint64_t now_ns)
         helper_inbox_poll(&node->render.inbox);
     if (node->rehearsal.is_done)
         ask(node, "config.judge",
-            rehearsal_verdict(&node->rehearsal, node->self.refused ? node->reason : NULL));
+            rehearsal_verdict(&node->rehearsal, node->self.refused ? node->cause : 0));
     if (!node->self.stays && commit_stays(node->options.commit, node->self.runs)) {
         trial_end(&node->self, &node->config);
         node->unnoted = true;

@@ -26,6 +26,7 @@ struct node {
     uint64_t led_ns; // when somebody led last
     bool asks;       // the cluster
     char reason[COMMIT_REASON_MAX];
+    uint64_t cause;     // of the last refusal of a revision (refusal.h)
     struct writer note; // of what runs
     bool unnoted;       // it says something else
     uint64_t changes;   // that the data plane took over

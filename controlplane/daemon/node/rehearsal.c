@@ -16,6 +16,7 @@
 #include "controlplane/commit/protections.h"
 #include "controlplane/daemon/node/node_checks.h"
 #include "controlplane/daemon/node/plane_file.h"
+#include "controlplane/daemon/node/refusal.h"
 
 #define POLL_MS    50
 #define DRY_RUN_NS (4 * NANOSECONDS_PER_SECOND) // with RENDER_WAIT_NS, below COMMIT_JUDGE_MS
@@ -189,20 +190,18 @@ static bool check_stored_files(struct rehearsal *rehearsal)
                   "NAME, so it would miss later versions. Start from weirctl config show");
 }
 
+// The control plane accepts the text, so the problem is a file of this node, or a mismatch.
 static bool quote_problem(struct rehearsal *rehearsal, const json_t *refusal)
 {
     const json_t *problem =
         json_array_get(json_object_get(json_object_get(refusal, "details"), "problems"), 0);
-    char why[COMMIT_REASON_MAX];
-    snprintf(why, sizeof(why),
-             "the data plane rejected a file that the control plane accepts: %s: `%s`\n  %s; both "
-             "need the same --name and --config",
-             get_text_or(problem, "message", "see its log"), get_text_or(problem, "words", ""),
-             get_text_or(problem, "remedy", ""));
-    if (get_text_or(problem, "message", "")[0] == '!') // only the data plane reads secrets
-        snprintf(why, sizeof(why), "%s\n  %s", get_text_or(problem, "message", ""),
-                 get_text_or(problem, "remedy", ""));
-    return refuse(rehearsal, why);
+    refusal_describe(refusal, rehearsal->why);
+    size_t used = strlen(rehearsal->why);
+    if (!field_is(problem, "code", "unusable-secret"))
+        snprintf(
+            rehearsal->why + used, sizeof(rehearsal->why) - used,
+            "; the control plane accepts this file, and both need the same --name and --config");
+    return false;
 }
 
 static bool has_warning(const struct config *config, const json_t *warning)
@@ -240,6 +239,7 @@ static bool take_reply(struct rehearsal *rehearsal, const json_t *reply)
     const char *code = get_text_or(refusal, "code", "");
     if (!refusal)
         return take_acceptance(rehearsal, json_object_get(reply, "result"));
+    rehearsal->cause = refusal_cause(refusal);
     if (strcmp(code, "refused") == 0 || strcmp(code, "needs-force") == 0)
         return refuse(rehearsal, get_text_or(refusal, "message", ""));
     if (strcmp(code, "invalid-configuration") == 0)
@@ -274,6 +274,7 @@ static bool check(struct rehearsal *rehearsal, struct plane_file *file)
 {
     if (!check_stored_files(rehearsal))
         return false;
+    rehearsal->cause = rehearsal->error ? REFUSAL_NOT_RENDERED : 0;
     if (rehearsal->error)
         return check_text(rehearsal) && refuse(rehearsal, render_error_text(rehearsal->error));
     if (!check_storage(rehearsal, file))
@@ -327,9 +328,9 @@ bool rehearsal_begin(struct rehearsal *rehearsal, uint64_t now_ns)
 }
 
 // A fault that the node already has must not keep a new certificate from the other nodes.
-json_t *rehearsal_verdict(struct rehearsal *rehearsal, const char *known)
+json_t *rehearsal_verdict(struct rehearsal *rehearsal, uint64_t known)
 {
-    bool is_known = rehearsal->keeps_text && known && strcmp(known, rehearsal->why) == 0;
+    bool is_known = rehearsal->keeps_text && known && known == rehearsal->cause;
     rehearsal->is_done = false;
     return json_pack("{s:I, s:s, s:b, s:o}", "revision", (json_int_t)rehearsal->revision, "node",
                      rehearsal->node->name, "accepted", rehearsal->accepts || is_known, "reason",

@@ -29,13 +29,14 @@ struct rehearsal {
     bool force, lacks_files, lacks_space;
     bool keeps_text; // only stored files change
     bool accepts;
+    uint64_t cause;              // of a refusal (refusal.h)
     char why[COMMIT_REASON_MAX]; // it does not; otherwise warnings, or empty
 };
 
 // Returns false if the revision cannot be rendered yet: begin again in a moment.
 bool rehearsal_begin(struct rehearsal *rehearsal, uint64_t now_ns);
-// Returns the arguments of config.judge. `known` is why the active revision is refused, or NULL.
-json_t *rehearsal_verdict(struct rehearsal *rehearsal, const char *known);
+// Returns the arguments of config.judge. `known` is why the active revision is refused, or 0.
+json_t *rehearsal_verdict(struct rehearsal *rehearsal, uint64_t known);
 
 struct rehearsal_wait {
     uint64_t revision, began_ns, extended_ns;

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/config/causes.h"
+#include "base/config/files.h"
 #include "base/config/model/privileges.h"
 #include "base/config/origins.h"
 #include "base/hash/siphash.h"
@@ -91,7 +93,11 @@ static void report_problems(const char *file, const struct config_problems *prob
     json_t *items = json_array();
     for (uint32_t i = 0; i < problems->count; i++) {
         log_problem(config_problem_file(&problems->items[i], file), &problems->items[i]);
-        json_array_append_new(items, warnings_describe(file, &problems->items[i]));
+        json_t *item = warnings_describe(file, &problems->items[i]);
+        const struct config_cause cause = config_problem_cause(problems, i);
+        json_object_update_new(
+            item, json_pack("{s:s, s:o}", "code", cause.code, "key", ipc_text(cause.key)));
+        json_array_append_new(items, item);
     }
     uint32_t count = problems->count + problems->left_out;
     if (count == 0) {
@@ -105,6 +111,27 @@ static void report_problems(const char *file, const struct config_problems *prob
                         problems->left_out ? " (only the first ones are listed)" : "");
     }
     reply->details = json_pack("{s:o}", "problems", items);
+}
+
+static void add_named_file(void *context, const struct config_file *file)
+{
+    const struct ipc_reply *reply = context;
+    if (strstr(reply->message, file->path))
+        json_array_append_new(json_object_get(reply->details, "causes"),
+                              json_pack("{s:s, s:s, s:o}", "code", "unusable-file", "key",
+                                        file->key, "path", ipc_text(file->path)));
+}
+
+// Refuses a valid text. The causes are the files that the loader has named, or else `code`.
+static void refuse(const struct config *config, const char *code, const char *message,
+                   struct ipc_reply *reply)
+{
+    json_t *causes = json_array();
+    ipc_reply_error(reply, "refused", REFUSED_REMEDY, "%s", message);
+    reply->details = json_pack("{s:o}", "causes", causes);
+    config_files_visit(config, add_named_file, reply);
+    if (json_array_size(causes) == 0)
+        json_array_append_new(causes, json_pack("{s:s}", "code", code));
 }
 
 // The same obstacles end an upgrade in takeover_check().
@@ -129,7 +156,7 @@ static void refuse_change(const struct daemon *daemon, const struct config *conf
     log_error("reload refused", LOG_STRING("why", why));
     char keys[ERRBUF_SIZE];
     if (config_can_change(daemon->config, config, keys, sizeof(keys))) {
-        ipc_reply_error(reply, "refused", REFUSED_REMEDY, "%s", why);
+        refuse(config, "cannot-apply", why, reply);
         return;
     }
     bool upgrades = can_upgrade(daemon, config);
@@ -219,7 +246,7 @@ static bool is_compiled(struct daemon *daemon, const struct config *config, stru
     enum error error = precompile_request(&daemon->precompile, config, lists, why);
     reply->postponed = error == ERROR_EMPTY;
     if (error && !reply->postponed)
-        ipc_reply_error(reply, "refused", REFUSED_REMEDY, "%s", why);
+        refuse(config, "cannot-compile", why, reply);
     return !error;
 }
 
@@ -385,9 +412,9 @@ void daemon_rehearse(void *context, const json_t *arguments, struct ipc_reply *r
         ipc_reply_error(reply, "needs-force", REFUSED_REMEDY, "%s", why);
     else if (rehearse_planes(daemon, config, why) != ERROR_NONE ||
              daemon_load_services(config, why) != ERROR_NONE)
-        ipc_reply_error(reply, "refused", REFUSED_REMEDY, "%s", why);
+        refuse(config, "cannot-apply", why, reply);
     else if (!daemon_files_rehearse(daemon->config, config, note))
-        ipc_reply_error(reply, "refused", REFUSED_REMEDY, "%s", note);
+        refuse(config, "cannot-apply", note, reply);
     else
         reply->result = json_pack("{s:o*}", "note", note[0] ? ipc_text(note) : NULL);
     if (!reply->result)

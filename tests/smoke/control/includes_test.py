@@ -278,6 +278,21 @@ class Includes(OperationsTest):
         wait_until(lambda: revision()["outcome"] == "refused", 10, "the refusal")
         return revision()["answers"][0]["reason"]
 
+    def test_a_missing_secret_is_named_and_blocks_no_stored_file(self):
+        a, key = self.a, self.sites / "key"
+        self.start()
+        self.put("c.yaml", site("c", "!file other"))
+        self.put("other", "")
+        a.plane.stop()  # so there is no dry run
+        a.ctl("config", "commit", a.file, check=False)
+        (self.sites / "c.yaml").unlink()
+        a.start_plane("--name", "a")
+        reason = wait_until(lambda: a.ask("config", "history")["nodes"][0]["reason"], 20, "it")
+        self.assertIn(f"routes.c.response-headers.Key.value: !file {self.sites}/other", reason)
+        self.assert_fails(a, 6, "warning: node a", "file", "put", key)
+        self.put("key", "")  # a second fault
+        self.assert_fails(a, 1, "routes.b.response-headers.Key.value", "file", "put", a.file)
+
     def test_each_node_reads_its_own_secret(self):
         for node in self.a, self.b:
             node.write_file(9001)

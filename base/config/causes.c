@@ -1,0 +1,64 @@
+// A key has only names of the schema and of list items, because an unknown key may be a secret.
+#include "base/config/causes_priv.h"
+
+#include "base/config/edit/edit_priv.h"
+#include "base/config/schema/schema_table_priv.h"
+
+static bool is_at(const struct tree_node *node, const struct config_problem *problem)
+{
+    return node && node->line == problem->line && node->column == problem->column;
+}
+
+static bool contains(const struct tree_node *node, const struct config_problem *problem)
+{
+    bool found = is_at(node, problem) || is_at(node->key, problem);
+    for (const struct tree_node *it = node->first; it && !found; it = it->next)
+        found = contains(it, problem);
+    return found;
+}
+
+// Returns the innermost node at the problem's position, and appends its path to `key`.
+static const struct tree_node *find(const struct schema_record *record,
+                                    const struct tree_node *node,
+                                    const struct config_problem *problem, char *key)
+{
+    const size_t size = strlen(key);
+    for (const struct tree_node *it = node->first; it; it = it->next) {
+        if (!contains(it, problem))
+            continue;
+        const struct schema_field *field =
+            record && it->key ? edit_field_of(record, it->key->text) : NULL;
+        const struct tree_node *name = record && !it->key ? tree_entry(it, "name") : NULL;
+        if (field || (name && name->kind == TREE_TEXT))
+            (void)snprintf(key + size, CONFIG_PATH_SIZE - size, "%s%s", size > 0 ? "." : "",
+                           field ? field->key : name->text);
+        // The sections below `nodes` are those of the root.
+        const struct schema_record *same = !it->key || record == &schema_root ? record : NULL;
+        return find(field ? field->record : same, it, problem, key);
+    }
+    return node;
+}
+
+void causes_find(struct config_problems *problems, const struct tree_node *root)
+{
+    static const char *const codes[] = {[CONFIG_PROBLEM_UNKNOWN_KEY] = "unknown-key",
+                                        [CONFIG_PROBLEM_UNKNOWN_NAME] = "unknown-name",
+                                        [CONFIG_PROBLEM_OTHER] = "invalid-value"};
+    for (uint32_t i = 0; root && i < problems->count; i++) {
+        const struct config_problem *problem = &problems->items[i];
+        struct stored_cause *cause = &((struct problem_store *)problems->items)->causes[i];
+        const struct tree_node *node = find(&schema_root, root, problem, cause->key);
+        cause->message = problem->message;
+        cause->code = node->tag ? "unusable-secret" : codes[problem->rank];
+    }
+}
+
+struct config_cause config_problem_cause(const struct config_problems *problems, uint32_t index)
+{
+    const struct stored_cause *causes = ((const struct problem_store *)problems->items)->causes;
+    for (uint32_t i = 0; i < problems->count; i++) {
+        if (causes[i].message == problems->items[index].message)
+            return (struct config_cause){causes[i].code, causes[i].key};
+    }
+    return (struct config_cause){"unreadable", ""};
+}
