@@ -42,12 +42,24 @@ static uint32_t take_number(struct span *mark)
     return is_valid ? (uint32_t)number : 0;
 }
 
+static struct span find_mark(struct span line)
+{
+    for (const uint8_t *at; (at = memmem(line.data, line.size, MARK, strlen(MARK)));)
+        line = span_after(line, (size_t)(at - line.data) + strlen(MARK));
+    return line;
+}
+
+struct span origins_file_of(struct span line)
+{
+    struct span mark = find_mark(line);
+    take_number(&mark);
+    return mark.data != line.data && take_number(&mark) ? mark : span_of("", 0);
+}
+
 static struct origin parse_line(struct arena *arena, struct span line, const char **file)
 {
     struct origin origin = {.file = NULL};
-    struct span mark = line;
-    for (const uint8_t *at; (at = memmem(mark.data, mark.size, MARK, strlen(MARK)));)
-        mark = span_after(mark, (size_t)(at - mark.data) + strlen(MARK));
+    struct span mark = find_mark(line);
     origin.column = take_number(&mark);
     origin.line = take_number(&mark);
     if (mark.data == line.data || !origin.column || !origin.line)

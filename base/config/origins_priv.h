@@ -36,6 +36,9 @@ struct config_origins {
 // Ends a line. `file` may be NULL.
 void origins_write_mark(FILE *out, const char *file, uint32_t line, uint32_t column);
 
+// Returns the file that the comment of a line names. It is empty if the comment names none.
+struct span origins_file_of(struct span line);
+
 enum origins_skip {
     ORIGINS_OTHER_SUFFIX = 's',
     ORIGINS_NO_MATCH = 'm',

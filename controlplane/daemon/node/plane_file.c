@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/config/assemble.h"
+#include "base/config/readers.h"
 #include "base/log.h"
 #include "base/os/file.h"
 #include "controlplane/daemon/node/writer.h"
@@ -130,10 +131,27 @@ int plane_file_step(struct plane_file *file, enum plane_file_step step)
     return EINVAL;
 }
 
+static int write_beside(const char *path, struct span text)
+{
+    struct stat old = {.st_mode = WRITER_FILE_MODE, .st_uid = geteuid(), .st_gid = getegid()};
+    if (!file_may_be_planted(path))
+        (void)stat(path, &old);
+    const mode_t mode = config_safe_mode(text, path, &old);
+    if (mode == (old.st_mode & 0777))
+        return file_write_beside(path, text, CONFIG_MODE);
+    log_info("the data plane's file gets a stricter mode, because the revision has private text",
+             LOG_STRING("path", path));
+    int fd = file_write_beside(path, text, 0600);
+    if (fd >= 0 && (fchown(fd, (uid_t)-1, old.st_gid) != 0 || fchmod(fd, mode) != 0 ||
+                    fchown(fd, old.st_uid, (gid_t)-1) != 0))
+        log_warning("the data plane's file does not keep its owner", LOG_STRING("path", path));
+    return fd;
+}
+
 int plane_file_write(const char *path, struct span text, bool is_dry_run, char *refusal)
 {
     if (!monitor_is_attached())
-        return file_write_beside(path, text, CONFIG_MODE);
+        return write_beside(path, text);
     struct monitor_reply reply = {.error = ENOMEM, .fd = -1};
     int fd = memfd_create("weir-revision", MFD_CLOEXEC);
     if (fd < 0)

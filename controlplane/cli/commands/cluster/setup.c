@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/config/readers.h"
 #include "base/ipc/json_get.h"
 #include "base/os/clock.h"
 #include "base/os/file.h"
@@ -262,7 +263,10 @@ static bool write_config(const char *path, struct span text, mode_t mode)
 {
     char target[PATH_MAX];
     file_resolve(path, target);
-    if (file_replace(target, text, mode))
+    struct stat old;
+    bool inherits = (mode & FILE_INHERIT) && stat(target, &old) == 0;
+    if ((!inherits || chmod(target, config_safe_mode(text, target, &old)) == 0) &&
+        file_replace(target, text, mode))
         return true;
     return CLI_FAIL(false, "cannot write %s: %s\n", path, strerror(errno));
 }
