@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "base/os/file.h"
+#include "controlplane/daemon/node/authorship.h"
 #include "controlplane/daemon/node/effects.h"
 #include "controlplane/daemon/node/node_note.h"
 #include "controlplane/daemon/node/node_priv.h"
@@ -32,16 +33,6 @@
 #define RUNS_EDIT_REASON                                                                \
     "the data plane runs a text that was " COMMIT_EDITED "; its file is unchanged, so " \
     "run `weirctl reload` on this node"
-
-// Of a change that this program did not see the end of the file goes back at once: a data plane
-// that is away may not be able to start with the new one. One that runs may have taken it over.
-static void end_change(struct node *node)
-{
-    plane_file_resolve(&node->config);
-    node->owes = plane_file_is_changing(&node->config);
-    if (node->owes)
-        plane_file_step(&node->config, PLANE_FILE_PUT_BACK);
-}
 
 enum error node_create(const struct node_options *options, struct node **node)
 {
@@ -67,7 +58,8 @@ enum error node_create(const struct node_options *options, struct node **node)
     made->led_ns = clock_monotonic_ns(); // it has not looked for a leader yet
     made->self.since_ms = made->led_ns / NANOSECONDS_PER_MILLISECOND;
     node_note_read(options->folder, &made->self);
-    end_change(made);
+    // A data plane that runs may have taken the text of an unfinished change.
+    made->owes = authorship_recover(&made->config, options->folder, made->self.written);
     *node = made;
     return ERROR_NONE;
 }
@@ -195,7 +187,7 @@ static void refuse(struct node *node, const char *why, enum retry_kind kind, uin
     if (record_refusal(node, why, kind, now_ns))
         log_error("configuration not applied; the data plane keeps the previous one",
                   LOG_UINT("refused", node->revision), LOG_STRING("why", why));
-    plane_file_step(&node->config, PLANE_FILE_PUT_BACK);
+    authorship_put_back(&node->config);
     node->unanswered = 0;
     forget_change(node);
     if (!node->is_applying)
@@ -223,7 +215,7 @@ static void miss_answer(struct node *node, uint64_t now_ns)
     node->unanswered = node->revision;
     node->owes |= is_of_members(node);
     node->due_ns = now_ns + RETRY_NS;
-    plane_file_step(&node->config, PLANE_FILE_PUT_BACK);
+    authorship_put_back(&node->config);
     forget_change(node);
 }
 
@@ -383,7 +375,7 @@ static void watch_restart(struct node *node, uint64_t now_ns)
 {
     if (commit_active(node->options.commit) != node->revision) {
         node->owes = true; // the new process may have read the file
-        plane_file_step(&node->config, PLANE_FILE_PUT_BACK);
+        authorship_put_back(&node->config);
         forget_change(node);
     } else if (node->apply.answered || plane_run(node) != node->staged_run) {
         node->is_applying = node->apply.answered != NULL;
@@ -420,6 +412,7 @@ static void change(struct node *node, struct span text)
     node->text_hash = node->file_hash = hash_of(text);
     node->phase = PHASE_WRITING;
     plane_file_resolve(&node->config);
+    authorship_claim(&node->config, text, commit_text(node->options.commit, node->revision));
     node->file.system_error = plane_file_step(&node->config, PLANE_FILE_KEEP);
     if (!node->file.system_error)
         writer_begin_config(&node->file, &node->config, text);
@@ -542,6 +535,7 @@ static void judge(struct node *node, uint64_t revision, uint64_t now_ns)
         .revision = revision,
         .is_behind = node->self.runs != commit_active(node->options.commit),
         .ends_trial = trial_is_undone_by(&node->self, node->options.commit, revision),
+        .replaces_edit = authorship_is_foreign(&node->config),
         .has_own_file = commit_active(node->options.commit) == 0 || node_is_edited(node)};
     if (!rehearsal_begin(&node->rehearsal, now_ns) && LIST_EMPTY(&node->render.inbox.jobs))
         node->due_ns = now_ns + LOOK_NS; // members are being looked for

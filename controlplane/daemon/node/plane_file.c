@@ -46,20 +46,58 @@ static bool keep(const struct plane_file *file)
     return is_kept;
 }
 
-// A revision lacks the `include` keys and the comments of such a file. The copy is next to the name
-// and not to a link's target, so that its relative paths mean the same.
-static bool keep_source(const struct plane_file *file)
+static bool has_text(const char *path, struct span text)
 {
-    struct copy source, older;
-    snprintf(source.path, sizeof(source.path), "%s" CONFIG_SOURCE_SUFFIX, file->name);
-    snprintf(older.path, sizeof(older.path), "%s" CONFIG_SOURCE_SUFFIX "~", file->name);
+    size_t size = 0;
+    char *found = file_read(path, &size);
+    bool is_same = found && span_equal(span_of(found, size), text);
+    free(found);
+    return is_same;
+}
+
+// Gives the file at `path` the next free number, unless the last copy is equal. A link needs no
+// free space, and keeps the mode.
+static bool save_numbered(const char *path, struct copy *copy)
+{
+    size_t size = 0;
+    char *text = file_read(path, &size);
+    if (!text)
+        return errno == ENOENT;
+    struct copy last = {""};
+    for (uint32_t number = 1;; number++) {
+        snprintf(copy->path, sizeof(copy->path), "%.*s" PLANE_FILE_SAVED "%u", PATH_MAX - 2, path,
+                 number);
+        if (access(copy->path, F_OK) != 0)
+            break;
+        last = *copy;
+    }
+    bool is_saved = has_text(last.path, span_of(text, size));
+    if (is_saved)
+        *copy = last;
+    else
+        is_saved =
+            link(path, copy->path) == 0 || file_replace(copy->path, span_of(text, size), 0600);
+    free(text);
+    return is_saved;
+}
+
+// A file that needs assembly becomes FILE.source, which people edit and commit. That copy is next
+// to the name and not to a link's target, so that its relative paths mean the same.
+static bool save(const struct plane_file *file)
+{
+    struct copy copy, older;
+    snprintf(copy.path, sizeof(copy.path), "%s" CONFIG_SOURCE_SUFFIX, file->name);
     size_t size = 0;
     char *text = file_read(file->path, &size);
-    bool is_kept = !text || !config_needs_assembly(span_of(text, size), false) ||
-                   ((rename(source.path, older.path) == 0 || errno == ENOENT) &&
-                    file_replace(source.path, span_of(text, size), 0600));
+    bool is_source =
+        text && config_needs_assembly(span_of(text, size), false) &&
+        (has_text(copy.path, span_of(text, size)) ||
+         (save_numbered(copy.path, &older) && file_replace(copy.path, span_of(text, size), 0600)));
     free(text);
-    return is_kept;
+    if (!is_source && !save_numbered(file->path, &copy))
+        return false;
+    log_info("saved the data plane's file before replacing it", LOG_STRING("copy", copy.path));
+    return true;
 }
 
 bool plane_file_is_changing(const struct plane_file *file)
@@ -108,7 +146,9 @@ int plane_file_step(struct plane_file *file, enum plane_file_step step)
         plane_file_resolve(file); // the monitor has a path of its own
         return keep(file) ? 0 : errno;
     case PLANE_FILE_INSTALL:
-        return keep_source(file) && file_take_place(file->path) ? 0 : errno;
+        return file_take_place(file->path) ? 0 : errno;
+    case PLANE_FILE_SAVE:
+        return save(file) ? 0 : errno;
     case PLANE_FILE_FLUSH:
         return flush_directory(file->path) ? 0 : errno;
     case PLANE_FILE_PUT_BACK:

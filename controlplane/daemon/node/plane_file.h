@@ -12,9 +12,15 @@
 
 #include "base/os/monitor_client.h"
 
+#define PLANE_FILE_SAVED ".saved-" // and a number
+
 struct plane_file {
     const char *name;    // borrowed; as given by --config
     char path[PATH_MAX]; // with symbolic links resolved, so that a link stays a link
+    const char *folder;  // borrowed; has the record of `own` (authorship.h)
+    struct {
+        uint64_t previous, next;
+    } own; // hashes of the texts that may be replaced without a copy
 };
 
 // Follows the links again. Not during a change.
@@ -32,6 +38,7 @@ enum plane_file_step {
     PLANE_FILE_END_TRIAL,
     PLANE_FILE_END_DRY_RUN, // removes the text of a dry run
     PLANE_FILE_UNDO_TRIAL,  // like PLANE_FILE_INSTALL, with the confirmed file
+    PLANE_FILE_SAVE,        // keeps a copy of the file for good
 };
 
 // Returns 0 or an errno value.

@@ -64,6 +64,35 @@ static void warn_of_own_file(struct rehearsal *rehearsal)
     json_decref(lost);
 }
 
+// Names only keys, because every role can read the history.
+static void warn_of_edit(struct rehearsal *rehearsal)
+{
+    const struct span runs = running_text(rehearsal);
+    const struct span proposed = text_of(rehearsal->proposed);
+    if (rehearsal->runs &&
+        (span_equal(runs, proposed) || span_equal(runs, text_of(rehearsal->active))))
+        return;
+    json_auto_t *changes = commit_difference(
+        runs, config_is_managed(runs) ? span_of_string(rehearsal->rendered) : proposed,
+        rehearsal->render->name);
+    char keys[ERRBUF_SIZE] = "";
+    JSON_FOR_EACH (change, changes) {
+        size_t used = strlen(keys);
+        if (!field_is(change, "path", "revision"))
+            snprintf(keys + used, sizeof(keys) - used, "%s%s", used ? ", " : " at ",
+                     get_text_or(change, "path", ""));
+    }
+    if (strlen(keys) == sizeof(keys) - 1)
+        memset(keys + sizeof(keys) - 4, '.', 3);
+    if (changes && !keys[0])
+        return;
+    json_auto_t *warning =
+        json_pack("{s:s++, s:s}", "message", "the revision overrides what was written in ",
+                  rehearsal->node->config, keys, "remedy",
+                  "a copy stays next to it, as " CONFIG_SOURCE_SUFFIX " or " PLANE_FILE_SAVED "N");
+    warn(rehearsal, warning);
+}
+
 // A data plane that is behind would ask for --force again because of an earlier revision. For such
 // a node, only the difference from the active revision counts.
 static bool is_forced(const struct rehearsal *rehearsal)
@@ -289,6 +318,8 @@ static void run(struct helper_job *job)
     plane_file_resolve(&file);
     rehearsal->runs = config_load_text(file.name, &(size_t){0});
     rehearsal->accepts = check(rehearsal, &file);
+    if (rehearsal->accepts && rehearsal->replaces_edit)
+        warn_of_edit(rehearsal);
     plane_file_step(&file, PLANE_FILE_END_DRY_RUN);
 }
 

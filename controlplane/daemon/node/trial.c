@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "controlplane/daemon/node/authorship.h"
 
 static void begin(struct commit_node *self, struct plane_file *file, uint64_t trial_ms)
 {
@@ -43,7 +44,9 @@ bool trial_is_undone_by(const struct commit_node *self, const struct commit *com
 char *trial_install_confirmed(struct plane_file *file, int write_error, size_t *size)
 {
     char *text = plane_file_read_confirmed(file, size);
-    if (!text || plane_file_step(file, PLANE_FILE_UNDO_TRIAL) != 0) {
+    if (text)
+        authorship_claim(file, span_of(text, *size), span_of(text, *size));
+    if (!text || authorship_replace(file, PLANE_FILE_UNDO_TRIAL) != 0) {
         free(text);
         return NULL;
     }

@@ -6,11 +6,12 @@
 
 #include "base/check.h"
 #include "base/os/file.h"
+#include "controlplane/daemon/node/authorship.h"
 
 static int install(const struct writer *writer)
 {
     if (writer->file)
-        return plane_file_step(writer->file, PLANE_FILE_INSTALL);
+        return authorship_replace(writer->file, PLANE_FILE_INSTALL);
     return file_take_place(writer->path) ? 0 : errno;
 }
 

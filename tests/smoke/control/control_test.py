@@ -139,7 +139,9 @@ class ControlPlane(StreamTest):
         code, said = self.commit(text)  # compared with what its file has
         self.assertEqual(1, code)
         self.assertIn("it removes 1 of 1 members", said)
-        self.assertEqual((0, "revision 2 is active\n"), self.commit(text, "--force"))
+        code, said = self.commit(text, "--force")
+        self.assertEqual(0, code)
+        self.assertRegex(said, r"^revision 2 is active\nwarning: .* overrides .*\n  a copy .*\n$")
         self.hear("one")
         code, said = self.commit(text.replace('"cores": [', '"cores": [63, '))
         self.assertEqual(1, code)
