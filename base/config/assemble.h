@@ -30,6 +30,10 @@ struct span config_take_skipped(struct span text, struct config_problems *warnin
 // As file_read(), but returns the assembled text without those comments.
 char *config_load_text(const char *path, size_t *size);
 
+// As config_read_judged(), for a text that needs no assembly.
+enum error config_read_assembled(struct span text, const char *node, config_judge *judge,
+                                 struct config **config, struct config_problems *problems);
+
 bool config_needs_assembly(struct span text, bool ignores_revision);
 
 // Returns true if the text starts with the `revision` that a control plane adds.

@@ -207,6 +207,12 @@ enum error config_read_text(struct span text, struct config **config,
     return read_text(text, (struct read_options){.node = NULL}, config, problems);
 }
 
+enum error config_read_assembled(struct span text, const char *node, config_judge *judge,
+                                 struct config **config, struct config_problems *problems)
+{
+    return read_text(text, (struct read_options){.node = node, .judge = judge}, config, problems);
+}
+
 enum error config_read_node(struct span text, const char *node, struct config **config,
                             struct config_problems *problems)
 {

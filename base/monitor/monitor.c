@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/bytes/text.h"
+#include "base/config/sources.h"
 #include "base/memory.h"
 #include "base/monitor/grants_priv.h"
 #include "base/os/file.h"
@@ -59,14 +60,16 @@ const struct config *monitor_prepared(struct monitor *monitor)
 }
 
 // Assembly parses the file, so the daemon asks for it only if the file needs it.
-static int prepare(struct monitor *monitor, bool is_draft, bool assembles, char *errbuf)
+static int prepare(struct monitor *monitor, uint32_t which, bool assembles, char *errbuf)
 {
     const struct monitor_options *options = &monitor->options;
     char draft[FILE_BESIDE_SIZE];
     if (!options->config_path)
         return ENOENT;
-    file_name_beside(options->config_path, draft);
-    const char *path = is_draft ? draft : options->config_path;
+    const char *path =
+        which == SOURCES_MAIN ? options->config_path : sources_revision_file(options->config_path);
+    file_name_beside(path, draft);
+    path = which == SOURCES_DRAFT ? draft : path;
     size_t size = 0;
     char *text = file_read_descriptor(trust_open_config(path, options->user), &size);
     int error = errno;
@@ -87,7 +90,7 @@ static int prepare(struct monitor *monitor, bool is_draft, bool assembles, char 
 static int assemble(struct monitor *monitor, const char *path, struct monitor_reply *reply)
 {
     int error = string_equal(path, monitor->options.config_path)
-                    ? prepare(monitor, false, true, reply->text)
+                    ? prepare(monitor, SOURCES_MAIN, true, reply->text)
                     : EACCES;
     if (error)
         return error;
@@ -98,6 +101,28 @@ static int assemble(struct monitor *monitor, const char *path, struct monitor_re
     else if (fd >= 0)
         close(fd);
     return reply->fd < 0 ? ENOMEM : 0;
+}
+
+static struct sources survey(const struct monitor_options *options)
+{
+    return sources_survey(&(struct config_assembly){.path = options->config_path,
+                                                    .open = trust_open_config,
+                                                    .context = options->user},
+                          true);
+}
+
+static int serve_sources(const struct monitor_options *options, uint32_t request,
+                         struct monitor_reply *reply)
+{
+    if (request == SOURCES_SURVEY && options->config_path) {
+        const struct sources sources = survey(options);
+        memcpy(reply->text, &sources, offsetof(struct sources, selects_revision) + sizeof(bool));
+        return 0;
+    }
+    if (options->follows_file || (request != SOURCES_RAN_FILES && request != SOURCES_RAN_REVISION))
+        return EACCES;
+    sources_record(request == SOURCES_RAN_REVISION);
+    return 0;
 }
 
 static void commit(struct monitor *monitor)
@@ -112,7 +137,10 @@ static void commit(struct monitor *monitor)
 void monitor_follow_file(struct monitor *monitor)
 {
     error_buffer errbuf;
-    if (prepare(monitor, false, true, errbuf) == 0 && grants_config(monitor->prepared))
+    bool is_revision = sources_revision_file(NULL) && monitor->options.config_path &&
+                       survey(&monitor->options).selects_revision;
+    if (prepare(monitor, is_revision ? SOURCES_REVISION : SOURCES_MAIN, true, errbuf) == 0 &&
+        grants_config(monitor->prepared))
         commit(monitor);
 }
 
@@ -147,8 +175,9 @@ static bool is_on_command_line(const struct monitor *monitor, const char *path)
     char target[PATH_MAX];
     if (!options->config_path)
         return false;
-    return is_version_of(path, options->config_path) ||
-           (monitor_resolve(options->config_path, target) && is_version_of(path, target));
+    const char *written = sources_revision_file(options->config_path);
+    return strcmp(path, options->config_path) == 0 || is_version_of(path, written) ||
+           (monitor_resolve(written, target) && is_version_of(path, target));
 }
 
 // For an access log. After an upgrade the daemon has chosen the descriptor, so it must be one that
@@ -250,7 +279,9 @@ static int dispatch(struct monitor *monitor, const struct monitor_message *messa
                    ? EACCES
                    : prepare(monitor, message->number, false, reply->text);
     case MONITOR_ASSEMBLE:
-        return assemble(monitor, (const char *)message->data.data, reply);
+        return message->number == SOURCES_MAIN
+                   ? assemble(monitor, (const char *)message->data.data, reply)
+                   : serve_sources(&monitor->options, message->number, reply);
     case MONITOR_COMMIT:
         if (monitor->options.follows_file)
             return EACCES;

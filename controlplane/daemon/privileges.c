@@ -7,6 +7,7 @@
 
 #include "base/config/assemble.h"
 #include "base/config/model/privileges.h"
+#include "base/config/sources.h"
 #include "base/log.h"
 #include "base/os/file.h"
 #include "controlplane/api/api.h"
@@ -166,7 +167,7 @@ static enum error separate(struct gate *gate, const char *name, struct span text
     struct privilege_user user;
     enum error error = find_user(name, gate->first, &user, errbuf);
     if (!error && options->config)
-        error = monitor_check_config(gate->first, options->config, &user, errbuf);
+        error = monitor_check_config(gate->first, sources_select(options->config), &user, errbuf);
     if (!error)
         error = give_state(options->state, local != NULL, &user, errbuf);
     if (!error && local)
@@ -207,10 +208,10 @@ enum error privileges_separate(const struct privileges_options *options, struct 
     if (geteuid() != 0)
         return ERROR_NONE;
     size_t size = 0;
-    char *text = options->config ? config_load_text(options->config, &size) : NULL;
+    char *text = options->config ? config_load_text(sources_select(options->config), &size) : NULL;
     struct gate gate = {.options = options,
                         .first = text ? parse(span_of(text, size), options->name, errbuf) : NULL,
-                        .file.name = options->config};
+                        .file.name = sources_revision_file(options->config)};
     bool has_user = gate.first && gate.first->node.user;
     enum error error = ERROR_NONE;
     // A mistake in the file must not make it root again, so the last user remains.

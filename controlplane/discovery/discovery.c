@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/config/edit/found.h"
 #include "base/ipc/ipc.h"
 #include "base/log.h"
 #include "base/os/clock.h"
@@ -175,39 +176,6 @@ enum error discovery_watch(struct discovery *discovery, const struct config *con
     return error;
 }
 
-// Those that a data plane was given for a pool or backend: the caller's to free.
-static struct config_found *found_before(const struct config *runs, const char *of, uint32_t *count)
-{
-    struct config_found *found = NULL;
-    *count = 0;
-    for (uint32_t i = 0; i < runs->pool_count; i++) {
-        const struct config_pool *pool = &runs->pools[i];
-        if (strcmp(pool->name, of) != 0 || pool->found_count == 0)
-            continue;
-        found = calloc(pool->found_count, sizeof(*found));
-        const struct config_member *member = pool->members + pool->member_count - pool->found_count;
-        for (; found && *count < pool->found_count; member++)
-            found[(*count)++] = (struct config_found){
-                .address = member->address, .port = member->port, .weight = member->weight};
-        return found;
-    }
-    for (uint32_t i = 0; i < runs->backend_count; i++) {
-        const struct config_backend *backend = &runs->backends[i];
-        if (strcmp(backend->name, of) != 0 || backend->found_count == 0)
-            continue;
-        found = calloc(backend->found_count, sizeof(*found));
-        const struct config_server *server =
-            backend->servers + backend->server_count - backend->found_count;
-        for (; found && *count < backend->found_count; server++)
-            found[(*count)++] = (struct config_found){.address = server->address.address,
-                                                      .port = server->address.port,
-                                                      .weight = server->weight,
-                                                      .priority = server->priority};
-        return found;
-    }
-    return found;
-}
-
 void discovery_remember(struct discovery *discovery, const struct config *runs)
 {
     for (uint32_t i = 0; i < discovery->count; i++) {
@@ -215,7 +183,7 @@ void discovery_remember(struct discovery *discovery, const struct config *runs)
         if (source->heard || source->merge.count > 0)
             continue;
         uint32_t count;
-        struct config_found *found = found_before(runs, source->of, &count);
+        struct config_found *found = config_found_in(runs, source->of, &count);
         if (count > 0)
             merge_hear(&source->merge, found, count, discovery->now_ns);
         merge_fail(&source->merge); // until it answers

@@ -25,6 +25,7 @@
 #include "dataplane/daemon/config/explain.h"
 #include "dataplane/daemon/config/files.h"
 #include "dataplane/daemon/config/secrets.h"
+#include "dataplane/daemon/config/source.h"
 #include "dataplane/daemon/config/warnings.h"
 #include "dataplane/daemon/daemon.h"
 #include "dataplane/daemon/log/check_log.h"
@@ -207,16 +208,29 @@ static void print_problems(const struct config_problems *problems, const char *p
 }
 
 static bool read_config(const struct options *options, const struct takeover *takeover,
-                        struct config **config)
+                        struct source *source, struct config **config)
 {
-    const char *path =
-        takeover && takeover->config_path[0] ? takeover->config_path : options->config_path;
+    const bool is_rollback = takeover && takeover->config_path[0];
+    *source = source_choose(options->config_path);
+    // A rollback must not depend on included files, which may be why the upgrade has failed.
+    rights_set_config_path(options->config_path, is_rollback || source->sources.selects_revision);
+    const char *path = is_rollback ? takeover->config_path : source->path;
     struct config_problems problems;
     enum error error = config_read_judged(path, options->node, daemon_review, config, &problems);
     if (error || !takeover) // the old process would take warnings for the cause of a failure
-        print_problems(&problems, options->config_path);
+        print_problems(&problems, source->path);
     config_problems_fini(&problems);
-    return error == ERROR_NONE;
+    if (error)
+        return false;
+    if (is_rollback) {
+        const struct span text = config_source(*config);
+        source->sources.selects_revision = sources_unstamped(text).size < text.size;
+        source->path = source->sources.selects_revision
+                           ? sources_revision_file(options->config_path)
+                           : options->config_path;
+    }
+    *config = source_complete(source, *config, options->node);
+    return true;
 }
 
 // A config_judge has no context.
@@ -261,6 +275,7 @@ static int check(const struct options *options)
         mmap(NULL, ERRBUF_SIZE, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     CHECK(start_fault != MAP_FAILED);
     checked_path = options->config_path;
+    rights_set_config_path(checked_path, false);
     checks_placement = options->from_placement_1;
     enum error error = config_check_file(options->config_path, options->node, judge, &problems);
     if (!error && start_fault[0])
@@ -423,14 +438,14 @@ static enum error open_server(struct daemon *daemon, struct takeover *takeover, 
 }
 
 // Takes `takeover`, which is NULL unless this process replaces another.
-static int run(struct daemon *daemon, struct takeover *takeover)
+static int run(struct daemon *daemon, const struct source *source, struct takeover *takeover)
 {
     char why[ERRBUF_SIZE] = "";
     int status = EXIT_FAILURE;
     bool is_successor = takeover != NULL;
     char *folder = ipc_folder_make(daemon->socket_path);
     enum error error = open_server(daemon, takeover, why);
-    daemon_log_warnings(daemon->config_path, daemon->config);
+    daemon_log_warnings(source->path, daemon->config);
     warnings_add_assembled(NULL, daemon);
     if (error && !takeover) {
         log_error("cannot listen for weirctl", LOG_STRING("why", why),
@@ -454,6 +469,7 @@ static int run(struct daemon *daemon, struct takeover *takeover)
         log_error("cannot start", LOG_STRING("why", why));
     } else {
         privileges_commit();
+        source_adopt(daemon, source, NULL);
         daemon_warn_of_known_seed(NULL, daemon->config);
         precompile_adopt(&daemon->precompile, daemon->config);
         drains_reapply(daemon);
@@ -519,8 +535,6 @@ int main(int argc, char **argv)
         return format_cache(options.cache_path);
     if (options.request)
         return explain_request(options.config_path, options.node, options.request);
-    // A rollback must not depend on included files, which may be why the upgrade has failed.
-    rights_set_config_path(options.config_path, takeover && takeover->config_path[0]);
     secrets_init(options.config_path, options.check ? SECRETS_TO_CHECK : SECRETS_TO_RUN);
     if (options.check)
         return check(&options);
@@ -529,7 +543,8 @@ int main(int argc, char **argv)
                             .node = options.node,
                             .upgrade.argv = argv,
                             .started_ns = clock_monotonic_ns()};
-    if (!read_config(&options, takeover, &daemon.config)) {
+    struct source source;
+    if (!read_config(&options, takeover, &source, &daemon.config)) {
         takeover_end(takeover, NULL);
         return EXIT_FAILURE;
     }
@@ -549,7 +564,7 @@ int main(int argc, char **argv)
     status = EXIT_FAILURE;
     if (choose_user(&daemon)) {
         daemon.signal_fd = open_signals();
-        status = run(&daemon, takeover);
+        status = run(&daemon, &source, takeover);
     } else {
         takeover_end(takeover, NULL);
     }

@@ -413,7 +413,8 @@ static void finish_repeat(void *context, const json_t *message)
 static void propose(const struct controlplane *controlplane, const char *method, json_t *arguments,
                     const struct api_request *request, struct api_answer *answer)
 {
-    if (!commit_is_repeat(controlplane->commit, arguments)) {
+    if (!commit_is_repeat(controlplane->commit, arguments) ||
+        (controlplane->node && node_has_new_edit(controlplane->node))) {
         answer_later(answer, cluster_ask(controlplane->cluster, method, arguments, request->id,
                                          answered, request->exchange));
         return;

@@ -4,21 +4,16 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/hash/siphash.h"
+#include "base/config/sources.h"
 #include "base/log.h"
 #include "base/os/file.h"
 
-static uint64_t hash_of(struct span text)
-{
-    return siphash24((struct siphash_key){0, 0}, text.data, text.size);
-}
-
-// Returns 0 if there is no text to lose.
+// Returns 0 if there is no text of a person to lose.
 static uint64_t hash_file(const struct plane_file *file)
 {
     size_t size = 0;
-    char *text = file_read(file->path, &size);
-    uint64_t hash = text && size > 0 ? hash_of(span_of(text, size)) : 0;
+    char *text = sources_revision_file(NULL) ? NULL : file_read(file->path, &size);
+    uint64_t hash = text && size > 0 ? sources_hash(span_of(text, size)) : 0;
     free(text);
     return hash;
 }
@@ -56,8 +51,8 @@ bool authorship_recover(struct plane_file *file, const char *folder, uint64_t wr
 void authorship_claim(struct plane_file *file, struct span text, struct span source)
 {
     const uint64_t hash = hash_file(file);
-    file->own.previous = is_own(file, hash) || hash == hash_of(source) ? hash : 0;
-    file->own.next = hash_of(text);
+    file->own.previous = is_own(file, hash) || hash == sources_hash(source) ? hash : 0;
+    file->own.next = sources_hash(text);
     int fd = open_record(file, O_WRONLY | O_CREAT);
     if (fd < 0 || write(fd, &file->own, sizeof(file->own)) < 0)
         log_warning("cannot record the data plane's file", LOG_STRING("state", file->folder));

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "base/config/assemble.h"
+#include "base/config/sources.h"
 #include "base/ipc/json_get.h"
 #include "base/log.h"
 #include "controlplane/commit/protections.h"
@@ -11,7 +11,7 @@ json_t *effects_of(const struct node_options *node, uint64_t runs, uint64_t revi
                    struct span text)
 {
     size_t size = 0;
-    char *file = config_load_text(node->config, &size);
+    char *file = config_load_text(sources_select(node->config), &size);
     json_t *lost = file ? protections_lost(span_of(file, size), text, node->name) : NULL;
     free(file);
     json_t *files =

@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/hash/siphash.h"
+#include "base/config/sources.h"
 #include "base/ipc/json_get.h"
 #include "base/log.h"
 #include "base/os/clock.h"
@@ -30,6 +30,7 @@
 
 #define EDITED_REASON \
     "the data plane's file was " COMMIT_EDITED "; the next commit or discovery update replaces it"
+#define KEPT_EDIT_REASON "the files were " COMMIT_EDITED "; discovery pauses until the next commit"
 #define RUNS_EDIT_REASON                                                                \
     "the data plane runs a text that was " COMMIT_EDITED "; its file is unchanged, so " \
     "run `weirctl reload` on this node"
@@ -52,7 +53,7 @@ enum error node_create(const struct node_options *options, struct node **node)
         return ERROR_SYSTEM;
     }
     made->options = *options;
-    made->config.name = options->config;
+    made->config.name = sources_revision_file(options->config);
     made->note.ring = made->file.ring = options->ring;
     made->self.name = options->name;
     made->led_ns = clock_monotonic_ns(); // it has not looked for a leader yet
@@ -113,18 +114,19 @@ int node_fd(const struct node *node)
 
 bool node_is_edited(const struct node *node)
 {
-    return strcmp(node->reason, EDITED_REASON) == 0 || strcmp(node->reason, RUNS_EDIT_REASON) == 0;
+    return !node->self.refused && strstr(node->reason, COMMIT_EDITED);
 }
 
-static uint64_t hash_of(struct span text)
+bool node_has_new_edit(const struct node *node)
 {
-    return siphash24((struct siphash_key){0, 0}, text.data, text.size);
+    const struct sources sources = sources_of(node->options.config);
+    return sources.revision_hash && !sources.selects_revision;
 }
 
 bool node_has_written(const struct node *node, const char *text)
 {
     return node->self.runs == commit_active(node->options.commit) &&
-           hash_of(span_of_string(text)) == node->file_hash;
+           sources_hash(span_of_string(text)) == node->file_hash;
 }
 
 bool node_apply(struct node *node, const struct node_apply *apply)
@@ -329,7 +331,7 @@ static void fall_back_from_trial(struct node *node, uint64_t now_ns)
         return;
     node->file.system_error = 0;
     node->revision = node->self.before;
-    node->text_hash = node->file_hash = hash_of(span_of(text, size));
+    node->text_hash = node->file_hash = sources_hash(span_of(text, size));
     node->due_ns = now_ns + RETRY_NS; // the data plane may refuse it
     free(text);
 }
@@ -406,16 +408,29 @@ static bool find_data_plane(struct node *node, uint64_t now_ns)
     return node->client;
 }
 
-static void change(struct node *node, struct span text)
+// Reads the text that the data plane would load now.
+static char *read_selected(const struct node *node, const struct sources *sources, size_t *size)
 {
+    char *text =
+        file_read(sources->selects_revision ? node->config.name : node->options.config, size);
+    if (text)
+        *size = sources_unstamped(span_of(text, *size)).size;
+    return text;
+}
+
+static void change(struct node *node, struct span text, uint64_t files_hash)
+{
+    const struct span revision = commit_text(node->options.commit, node->revision);
+    char *stamped = sources_stamp(text, files_hash, revision);
     node->owes = false;
-    node->text_hash = node->file_hash = hash_of(text);
+    node->text_hash = node->file_hash = sources_hash(text);
     node->phase = PHASE_WRITING;
     plane_file_resolve(&node->config);
-    authorship_claim(&node->config, text, commit_text(node->options.commit, node->revision));
+    authorship_claim(&node->config, text, revision);
     node->file.system_error = plane_file_step(&node->config, PLANE_FILE_KEEP);
     if (!node->file.system_error)
-        writer_begin_config(&node->file, &node->config, text);
+        writer_begin_config(&node->file, &node->config, span_of_string(stamped));
+    free(stamped);
 }
 
 // `config apply` also writes the file of a data plane that is down, as it may not start with the
@@ -450,7 +465,7 @@ static void activate(struct node *node, uint64_t revision, uint64_t now_ns)
     if (error)
         refuse(node, lack[0] ? lack : render_error_text(error), RETRY_SOON, now_ns);
     else
-        change(node, span_of(text, size));
+        change(node, span_of(text, size), sources_of(node->options.config).files_hash);
     free(text);
 }
 
@@ -468,15 +483,18 @@ static void change_members(struct node *node, uint64_t now_ns)
     char *text = NULL, *old = NULL;
     size_t size = 0, old_size = 0;
     enum error error = render_text(&node->render, node->self.runs, now_ns, &text, &size);
+    const struct sources sources = sources_of(node->options.config);
     if (!error)
-        old = file_read(node->options.config, &old_size);
+        old = read_selected(node, &sources, &old_size);
     bool same = old && span_equal(span_of(old, old_size), span_of(text, size));
     node->revision = node->self.runs;
     json_object_clear(node->effects);
     node->members_ns = now_ns + RETRY_NS;
-    if (old && !same && node->options.keeps_edits &&
-        hash_of(span_of(old, old_size)) != node->self.written &&
-        !plane_file_yields(&node->config, commit_text(node->options.commit, node->self.runs))) {
+    if (!error && !same && node->options.keeps_edits && !sources.selects_revision &&
+        (old ? sources_hash(span_of(old, old_size)) != node->self.written
+             : sources.revision_hash != 0) &&
+        !plane_file_yields(node->options.config,
+                           commit_text(node->options.commit, node->self.runs))) {
         log_warning("discovery update skipped, because the data plane's file was edited",
                     LOG_STRING("remedy", "run weirctl config commit FILE"));
         node->owes = false;
@@ -490,7 +508,7 @@ static void change_members(struct node *node, uint64_t now_ns)
     if (error || (same && !node->owes))
         forget_change(node);
     else
-        change(node, span_of(text, size));
+        change(node, span_of(text, size), sources.files_hash);
     free(old);
     free(text);
 }
@@ -529,13 +547,17 @@ static void report(struct node *node)
 
 static void judge(struct node *node, uint64_t revision, uint64_t now_ns)
 {
+    const struct sources sources = sources_of(node->options.config);
+    bool are_files_newer = sources_revision_file(NULL) && !sources.selects_revision &&
+                           sources.files_hash != node->self.written;
     node->rehearsal = (struct rehearsal){
+        .sources = sources,
         .render = &node->render,
         .node = &node->options,
         .revision = revision,
         .is_behind = node->self.runs != commit_active(node->options.commit),
         .ends_trial = trial_is_undone_by(&node->self, node->options.commit, revision),
-        .replaces_edit = authorship_is_foreign(&node->config),
+        .replaces_edit = are_files_newer || authorship_is_foreign(&node->config),
         .has_own_file = commit_active(node->options.commit) == 0 || node_is_edited(node)};
     if (!rehearsal_begin(&node->rehearsal, now_ns) && LIST_EMPTY(&node->render.inbox.jobs))
         node->due_ns = now_ns + LOOK_NS; // members are being looked for
@@ -550,20 +572,25 @@ static bool belongs(const void *context, const char *name)
 
 // A deployment tool installs the committed text on every run. That is no edit, but the data plane
 // needs the revision's number, servers and paths in it again.
-static bool is_file_edited(struct node *node, uint64_t now_ns, bool *rewrites)
+static bool is_file_edited(struct node *node, const struct sources *sources, uint64_t now_ns,
+                           bool *rewrites)
 {
     char *text = NULL, *found = NULL;
     size_t size = 0, found_size = 0;
     if (render_text(&node->render, node->self.runs, now_ns, &text, &size) == ERROR_NONE)
-        found = file_read(node->options.config, &found_size);
+        found = read_selected(node, sources, &found_size);
     else
         node->compared.tv_sec = 0; // try again
     bool is_edited = found && !span_equal(span_of(found, found_size), span_of(text, size));
     node->doubts_source = found && !is_edited;
     if (found)
-        node->file_hash = hash_of(span_of(text, size));
+        node->file_hash = sources_hash(span_of(text, size));
+    if (node->doubts_source) // the state of an earlier release has no record of it
+        node->config.own.previous = node->file_hash;
     struct span revision = commit_text(node->options.commit, node->self.runs);
-    bool is_source = is_edited && plane_file_yields(&node->config, revision);
+    // The revision file differs only if discovery was paused.
+    bool is_source = is_edited && (sources->selects_revision ||
+                                   plane_file_yields(node->options.config, revision));
     *rewrites = is_source && render_replaces_source(&node->render, revision);
     free(found);
     free(text);
@@ -611,13 +638,18 @@ static void check_for_edit(struct node *node, uint64_t now_ns)
     bool rewrites = false;
     node->compares_ns = now_ns + RETRY_NS;
     if (node->self.runs == 0 || node->self.refused || node->members_refused[0] ||
-        node->self.cut_off || privileged_stat(node->options.config, &file) != 0)
+        node->self.cut_off || privileged_stat(node->config.name, &file) != 0)
         return;
-    if (memcmp(&file.st_ctim, &node->compared, sizeof(node->compared)) != 0) {
+    const struct sources sources = sources_of(node->options.config);
+    if (sources.revision_hash) // many files must not occupy the loop
+        node->compares_ns += 10 * (clock_monotonic_ns() - now_ns);
+    if (memcmp(&file.st_ctim, &node->compared, sizeof(node->compared)) != 0 ||
+        sources.files_hash != node->compared_files) {
+        node->compared_files = sources.files_hash;
         node->compared = file.st_ctim;
         close_probe(node); // its reply may be about an earlier file
-        if (is_file_edited(node, now_ns, &rewrites))
-            set_edit_reason(node, EDITED_REASON);
+        if (is_file_edited(node, &sources, now_ns, &rewrites))
+            set_edit_reason(node, node->options.keeps_edits ? KEPT_EDIT_REASON : EDITED_REASON);
         else if (!node->doubts_source || !node_is_edited(node))
             set_edit_reason(node, "");
     }

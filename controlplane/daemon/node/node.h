@@ -59,6 +59,9 @@ bool node_is_updating(const struct node *node);
 // Returns true while the data plane's file, or the text that it runs, is a hand edit.
 bool node_is_edited(const struct node *node);
 
+// Returns true if the files of `weirctl run` are newer than the revision. It does not lag.
+bool node_has_new_edit(const struct node *node);
+
 // Returns true if `text` is the file that this node has made of the active revision.
 bool node_has_written(const struct node *node, const char *text);
 

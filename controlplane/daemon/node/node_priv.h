@@ -55,6 +55,7 @@ struct node {
     json_t *effects;         // of that change (effects.h); owned, or NULL
 
     struct timespec compared; // the file's ctime when it was last compared with its revision
+    uint64_t compared_files;  // the hash of the operator's files at that time
     uint64_t compares_ns;     // when its ctime is read next
     bool is_edit_reported;    // the cluster knows whether the file was edited
     // An unchanged file may have been put back after a reload, so the data plane is asked.

@@ -7,6 +7,7 @@
 
 #include "base/config/assemble.h"
 #include "base/config/readers.h"
+#include "base/config/sources.h"
 #include "base/log.h"
 #include "base/os/file.h"
 #include "controlplane/daemon/node/writer.h"
@@ -222,16 +223,17 @@ static bool may_contain(const char *path, const char *text)
 
 bool plane_file_mentions(const char *name, const char *text)
 {
-    struct plane_file file = {.name = name};
+    struct plane_file file = {.name = sources_revision_file(name)};
     plane_file_resolve(&file);
-    return may_contain(file.path, text) || may_contain(copy_of(&file, "before").path, text) ||
+    return (file.name != name && may_contain(name, text)) || may_contain(file.path, text) ||
+           may_contain(copy_of(&file, "before").path, text) ||
            may_contain(copy_of(&file, "confirmed").path, text);
 }
 
-bool plane_file_yields(const struct plane_file *file, struct span revision)
+bool plane_file_yields(const char *name, struct span revision)
 {
     size_t size = 0;
-    char *text = config_load_text(file->name, &size);
+    char *text = config_load_text(name, &size);
     bool is_same = text && span_equal(span_of(text, size), revision);
     free(text);
     return is_same;

@@ -15,7 +15,7 @@
 #define PLANE_FILE_SAVED ".saved-" // and a number
 
 struct plane_file {
-    const char *name;    // borrowed; as given by --config
+    const char *name;    // borrowed; the revision file of `weirctl run`, or else --config
     char path[PATH_MAX]; // with symbolic links resolved, so that a link stays a link
     const char *folder;  // borrowed; has the record of `own` (authorship.h)
     struct {
@@ -57,4 +57,4 @@ char *plane_file_read_confirmed(const struct plane_file *file, size_t *size);
 bool plane_file_mentions(const char *name, const char *text);
 
 // Returns true if the file, with those that it includes, has the text of `revision`.
-bool plane_file_yields(const struct plane_file *file, struct span revision);
+bool plane_file_yields(const char *name, struct span revision);

@@ -86,10 +86,12 @@ static void warn_of_edit(struct rehearsal *rehearsal)
         memset(keys + sizeof(keys) - 4, '.', 3);
     if (changes && !keys[0])
         return;
-    json_auto_t *warning =
-        json_pack("{s:s++, s:s}", "message", "the revision overrides what was written in ",
-                  rehearsal->node->config, keys, "remedy",
-                  "a copy stays next to it, as " CONFIG_SOURCE_SUFFIX " or " PLANE_FILE_SAVED "N");
+    json_auto_t *warning = json_pack(
+        "{s:s++, s:s}", "message", "the revision overrides what was written in ",
+        rehearsal->node->config, keys, "remedy",
+        sources_revision_file(NULL)
+            ? "your files are unchanged: commit them, or edit and reload them"
+            : "a copy stays next to it, as " CONFIG_SOURCE_SUFFIX " or " PLANE_FILE_SAVED "N");
     warn(rehearsal, warning);
 }
 
@@ -152,7 +154,10 @@ static bool refuse_file(struct rehearsal *rehearsal, const char *path, int error
 static bool write_draft(struct rehearsal *rehearsal, const char *path, bool is_dry_run)
 {
     error_buffer refusal = "";
-    int fd = plane_file_write(path, span_of_string(rehearsal->rendered), is_dry_run, refusal);
+    char *text = sources_stamp(span_of_string(rehearsal->rendered), rehearsal->sources.files_hash,
+                               text_of(rehearsal->proposed));
+    int fd = plane_file_write(path, span_of_string(text), is_dry_run, refusal);
+    free(text);
     if (fd < 0 && refusal[0])
         return (errno != EINVAL || check_text(rehearsal)) && refuse(rehearsal, refusal);
     return (fd >= 0 && close(fd) == 0) || refuse_file(rehearsal, path, errno);
@@ -314,9 +319,10 @@ static bool check(struct rehearsal *rehearsal, struct plane_file *file)
 static void run(struct helper_job *job)
 {
     struct rehearsal *rehearsal = (struct rehearsal *)job;
-    struct plane_file file = {.name = rehearsal->node->config};
+    struct plane_file file = {.name = sources_revision_file(rehearsal->node->config)};
     plane_file_resolve(&file);
-    rehearsal->runs = config_load_text(file.name, &(size_t){0});
+    rehearsal->runs = config_load_text(
+        rehearsal->sources.selects_revision ? file.name : rehearsal->node->config, &(size_t){0});
     rehearsal->accepts = check(rehearsal, &file);
     if (rehearsal->accepts && rehearsal->replaces_edit)
         warn_of_edit(rehearsal);

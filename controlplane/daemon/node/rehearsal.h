@@ -3,6 +3,7 @@
 // The work runs on a helper thread, with copies of what it needs from the loop.
 #pragma once
 
+#include "base/config/sources.h"
 #include "controlplane/daemon/node/node.h"
 #include "controlplane/daemon/node/render.h"
 
@@ -12,6 +13,7 @@ struct rehearsal {
     struct render *render; // borrowed, as the next
     const struct node_options *node;
     uint64_t revision;
+    struct sources sources;
     bool is_behind;     // the data plane runs an earlier revision than the active one
     bool has_own_file;  // the cluster has no revision yet, or the file was edited
     bool replaces_edit; // a person has written the current text

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/config/edit/discover.h"
 #include "base/config/origins.h"
+#include "base/config/sources.h"
 #include "base/ipc/json_get.h"
 #include "base/log.h"
 #include "base/os/clock.h"
@@ -171,7 +172,7 @@ bool render_runs(struct render *render, uint64_t revision, const char *path)
         parse(&render->job);
         adopt(render, &render->runs);
         if (render->runs.config)
-            remember(render, path);
+            remember(render, sources_of(path).revision_hash ? sources_revision_file(path) : path);
     }
     return render->runs.config &&
            render->runs.changes != discovery_counts(render->discovery).changes;

@@ -7,12 +7,12 @@
 #include "base/config/files.h"
 #include "base/config/model/privileges.h"
 #include "base/config/origins.h"
-#include "base/hash/siphash.h"
 #include "base/ipc/json_get.h"
 #include "base/log.h"
 #include "base/os/file.h"
 #include "base/transport/tls.h"
 #include "dataplane/daemon/config/files.h"
+#include "dataplane/daemon/config/source.h"
 #include "dataplane/daemon/config/warnings.h"
 #include "dataplane/daemon/daemon.h"
 #include "dataplane/daemon/network/arp.h"
@@ -27,20 +27,10 @@ uint64_t daemon_revision(const struct daemon *daemon)
     return daemon->config->revision > 0 ? daemon->config->revision : 1 + daemon->changes;
 }
 
-static uint64_t source_hash(const struct config *config)
-{
-    struct span text = config_source(config);
-    return siphash24((struct siphash_key){0, 0}, text.data, text.size);
-}
-
-static uint64_t loaded_hash(const struct daemon *daemon)
-{
-    return daemon->source_hash ? daemon->source_hash : source_hash(daemon->config);
-}
-
 void daemon_tell_source(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
-    reply->result = json_pack("{s:I}", "hash", (json_int_t)loaded_hash(context));
+    const struct daemon *daemon = context;
+    reply->result = json_pack("{s:I}", "hash", (json_int_t)daemon->source_hash);
 }
 
 void daemon_tell_revision(const struct daemon *daemon)
@@ -224,11 +214,11 @@ static struct config *read_file(const struct daemon *daemon, const char *path, c
 }
 
 // What the file says, if that is what was rehearsed; else NULL.
-static struct config *take_rehearsed(struct daemon *daemon)
+static struct config *take_rehearsed(struct daemon *daemon, const char *path)
 {
     struct config *config = daemon->rehearsed;
     size_t size = 0;
-    char *text = config ? file_read(daemon->config_path, &size) : NULL;
+    char *text = config ? file_read(path, &size) : NULL;
     bool same = text && span_equal(span_of(text, size), config_source(config));
     free(text);
     daemon->rehearsed = NULL;
@@ -272,10 +262,10 @@ static void tell_files(struct daemon *daemon, json_t *stamps, json_t *result)
 }
 
 // Makes the monitor read the file too. Returns false after refusing the request.
-static bool prepare_monitor(bool is_draft, struct ipc_reply *reply)
+static bool prepare_monitor(enum sources_request which, struct ipc_reply *reply)
 {
     struct monitor_reply outcome;
-    if (!monitor_is_attached() || monitor_request(MONITOR_PREPARE, is_draft, &outcome) == 0 ||
+    if (!monitor_is_attached() || monitor_request(MONITOR_PREPARE, which, &outcome) == 0 ||
         !outcome.text[0]) // the daemon's own attempt reports a file that cannot be read
         return true;
     log_error("reload refused", LOG_STRING("why", outcome.text));
@@ -285,11 +275,13 @@ static bool prepare_monitor(bool is_draft, struct ipc_reply *reply)
 
 static void reload(struct daemon *daemon, struct ipc_reply *reply)
 {
-    if (!prepare_monitor(false, reply))
+    struct source source = source_choose(daemon->config_path);
+    if (!prepare_monitor(source.sources.selects_revision ? SOURCES_REVISION : SOURCES_MAIN, reply))
         return;
-    struct config *config = take_rehearsed(daemon);
-    if (!config && !(config = read_file(daemon, daemon->config_path, daemon_review, reply)))
+    struct config *config = take_rehearsed(daemon, source.path);
+    if (!config && !(config = read_file(daemon, source.path, daemon_review, reply)))
         return;
+    config = source_complete(&source, config, daemon->node);
     if (!is_compiled(daemon, config, reply)) {
         if (reply->postponed) {
             daemon->rehearsed = config; // so that it is not parsed again
@@ -301,7 +293,7 @@ static void reload(struct daemon *daemon, struct ipc_reply *reply)
     }
     struct changes changes = {.told = json_array()};
     changes.count = config_diff_json(daemon->config, config, CHANGES_TOLD_MAX, changes.told);
-    daemon_log_warnings(daemon->config_path, config);
+    daemon_log_warnings(source.path, config);
     struct config_change_warning warning;
     bool warns = config_warn_of_change(daemon->config, config, &warning);
     const struct config *before = config_hold(daemon->config);
@@ -323,7 +315,7 @@ static void reload(struct daemon *daemon, struct ipc_reply *reply)
     if (!reply->code) {
         privileges_commit();
         arp_log_conflict(daemon->config);
-        daemon->source_hash = source_hash(config);
+        source_adopt(daemon, &source, reply->result);
         tell_files(daemon, stamps, reply->result);
         adopt_block_lists(daemon, reply->result);
     }
@@ -334,7 +326,7 @@ static void reload(struct daemon *daemon, struct ipc_reply *reply)
     if (changes.count > 0)
         warnings_add_moves(reply->result, daemon->config_path, before, config, true);
     config_destroy((struct config *)(uintptr_t)before);
-    warnings_add_change(reply->result, daemon->config_path, config, warns ? &warning : NULL);
+    warnings_add_change(reply->result, source.path, config, warns ? &warning : NULL);
     warnings_add_running(reply->result, daemon, previous);
     compiled_release(previous);
     config_destroy(config);
@@ -342,8 +334,8 @@ static void reload(struct daemon *daemon, struct ipc_reply *reply)
 
 void daemon_reload(struct daemon *daemon, struct ipc_reply *reply)
 {
-    bool is_managed = daemon->config->revision > 0; // a control plane wrote the file
-    const uint64_t previous_hash = loaded_hash(daemon);
+    bool is_managed = daemon->config->revision > 0 && !sources_revision_file(NULL);
+    const uint64_t previous_hash = daemon->source_hash;
     reply->postponed = daemon->precompile.running || upgrade_is_active(daemon);
     if (!reply->postponed)
         reload(daemon, reply);
@@ -399,9 +391,9 @@ void daemon_rehearse(void *context, const json_t *arguments, struct ipc_reply *r
     struct daemon *daemon = context;
     char path[FILE_BESIDE_SIZE], why[ERRBUF_SIZE], note[DAEMON_FILES_WHY_SIZE];
     reply->postponed = daemon->precompile.running || upgrade_is_active(daemon);
-    if (reply->postponed || !prepare_monitor(true, reply))
+    if (reply->postponed || !prepare_monitor(SOURCES_DRAFT, reply))
         return;
-    file_name_beside(daemon->config_path, path);
+    file_name_beside(sources_revision_file(daemon->config_path), path);
     config_destroy(daemon->rehearsed);
     const struct config *config = daemon->rehearsed =
         read_file(daemon, path, judge_rehearsed, reply);

@@ -2,6 +2,7 @@
 
 #include "base/config/assemble.h"
 #include "base/config/origins.h"
+#include "base/config/sources.h"
 #include "base/log.h"
 #include "base/placement/moves.h"
 #include "base/transport/tls_chain.h"
@@ -35,6 +36,11 @@ static void add_text(json_t *result, const char *file, const char *message, cons
                      const char *remedy)
 {
     add(result, describe(file, 0, 0, words, message, remedy));
+}
+
+void warnings_add_text(json_t *result, const char *file, const char *message, const char *remedy)
+{
+    add_text(result, file, message, "", remedy);
 }
 
 void warnings_add_change(json_t *result, const char *file, const struct config *config,
@@ -147,7 +153,9 @@ void warnings_add_assembled(json_t *result, const struct daemon *daemon)
     static const char message[] = "a commit has written this file, so no included file is read";
     static const char remedy[] =
         "to apply changes of those, commit your main file, or its copy FILE" CONFIG_SOURCE_SUFFIX;
-    if (daemon->config->revision == 0 || !config_is_assembled(config_source(daemon->config)))
+    const struct span text = config_source(daemon->config);
+    bool is_revision_file = sources_unstamped(text).size < text.size;
+    if (daemon->config->revision == 0 || !config_is_assembled(text) || is_revision_file)
         return;
     log_warning(message, LOG_STRING("file", daemon->config_path), LOG_STRING("remedy", remedy));
     add_text(result, daemon->config_path, message, "", remedy);

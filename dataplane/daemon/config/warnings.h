@@ -7,6 +7,8 @@
 // Returns a problem as docs/reference/weirctl-json.md describes it. The caller owns it.
 json_t *warnings_describe(const char *file, const struct config_problem *problem);
 
+void warnings_add_text(json_t *result, const char *file, const char *message, const char *remedy);
+
 // Adds the warnings of the text, and `change` unless it is NULL.
 void warnings_add_change(json_t *result, const char *file, const struct config *config,
                          const struct config_change_warning *change);

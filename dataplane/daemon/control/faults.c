@@ -2,6 +2,7 @@
 
 #include "base/config/edit/discover.h"
 #include "base/ipc/json_set.h"
+#include "dataplane/daemon/config/source.h"
 
 struct fault {
     const char *metric, *help;
@@ -19,7 +20,8 @@ void faults_report(const struct daemon *daemon, json_t *status, json_t *metrics)
          !daemon->health.context.checker_present && config_checked_count(daemon->config) > 0, NULL,
          HEALTH_WARNING "; " HEALTH_REMEDY},
         {"weir_discovery_inactive", "1 while `discover` has no effect, for lack of a commit.",
-         config_has_discover(daemon->config), NULL, DISCOVER_WARNING "; " DISCOVER_REMEDY},
+         config_has_discover(daemon->config) || source_pauses_discovery(), NULL,
+         DISCOVER_WARNING "; " DISCOVER_REMEDY},
         {"weir_acme_inactive", "1 while no control plane orders the ACME certificates.",
          acme != NULL, NULL, acme},
         {"weir_monitor_lost", "1 after the data plane's weir-monitor has exited.",

@@ -248,6 +248,7 @@ class Includes(OperationsTest):
     def test_a_rotated_secret_is_no_edit(self):
         self.start()
         self.a.ctl("config", "commit", self.a.file)
+        self.assertIn("no included file is read", self.a.ctl("reload").stderr)
         self.put("key", "hidden-two")
         self.assertNotIn("next commit", self.a.ctl("reload").stderr)
         self.main.write_text(self.main.read_text().replace("body: rest", "body: edit"))

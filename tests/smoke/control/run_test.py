@@ -125,14 +125,39 @@ sys.exit(node.wait())""", "early")
                            for key, value in json.loads(site("first")).items()) + backends)
         self.start()
         self.expect("weirctl config commit a.yaml")
-        for port, edit, proof in ((9001, ":", "grep 9001 a.yaml && test ! -e a.yaml.before"),
-                                  (9002, "sed -i s/first/next/ a.yaml", "grep skipped a.log")):
+        for port, edit, proof in (
+                (9001, ":", "weirctl show servers | grep 9001 && ! ls /var/lib/weir/*/*/*.before"),
+                (9002, "sed -i s/first/next/ a.yaml", "grep skipped a.log")):
             self.ends("kill $pid", 0)
             self.expect(edit)
             self.write(f"- {{address: '127.0.0.1:{port}'}}", "b")
             self.start()
             self.expect(proof)
         self.serves("next")
+        self.expect("weirctl show servers | grep 9001")
+
+    def test_a_file_that_release_0_4_has_rewritten(self):
+        self.write("listeners: [{address: 80, backend: b}]\n"
+                   "backends: [{name: b, discover: {file: b.yaml}}]")
+        self.write("127.0.0.1:9001", "b")
+        self.start()
+        self.expect("weirctl config commit a.yaml && grep '^1 ' /var/lib/weir/*/*/runs")
+        self.ends("kill $pid", 0)
+        self.expect("grep -v ^#stamp /var/lib/weir/*/*/revision.yaml | tee a.yaml >copy && "
+                    "rm -r /var/lib/weir/*/*.config /var/lib/weir/*/*/written")
+        self.start()
+        self.write("127.0.0.1:9001\n127.0.0.1:9002", "b")
+        self.expect("weirctl show servers | grep 9002 && cmp a.yaml copy")
+
+    def test_a_commit_that_needs_an_upgrade(self):
+        self.write(site("one"))
+        self.write(site("two", stream={"connections": 200}), "b")
+        self.start()
+        self.assertEqual(6, self.terminal.type("weirctl config commit --force b.yaml")[0])
+        self.expect("weirctl reload")
+        self.serves("one")
+        self.expect("weirctl config apply && weirctl reload && grep one a.yaml")
+        self.serves("two")
 
     def test_a_playbook_with_includes_discovery_and_a_secret(self):
         self.write("listeners: [{address: 8080}]\ninclude: site.yaml", "main")
@@ -147,11 +172,8 @@ sys.exit(node.wait())""", "early")
         self.assertNotIn("read the secret", report)
         for _ in range(2):
             self.expect("cp main.yaml a.yaml && weirctl config commit a.yaml")
-            self.expect("grep 9001 a.yaml && test ! -e a.yaml.before")
-        self.expect("weirctl reload 2>&1 | grep 'no included file is read'")
-        self.ends("kill $pid", 0)
-        self.start("WEIR_SECRET_A=a")
-        self.expect("grep 'no included file is read' a.log")
+            self.expect("weirctl show servers | grep 9001 && cmp main.yaml a.yaml")
+        self.assertNotIn("no included file is read", self.expect("weirctl reload"))
 
     def test_a_moved_link_takes_effect_and_keeps_the_state(self):
         self.expect("mkdir one two three && ln -s one current")

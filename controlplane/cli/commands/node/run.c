@@ -1,11 +1,14 @@
 // `weirctl run`: chooses the paths, ports and options with which both daemons run one file.
+#include <errno.h>
+#include <fcntl.h>
 #include <netinet/in.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "base/config/config.h"
+#include "base/config/sources.h"
 #include "base/log.h"
 #include "controlplane/cli/client/folder.h"
 #include "controlplane/cli/client/local_node.h"
@@ -78,6 +81,14 @@ static bool run_daemons(const char *file, const char *name, const char *api,
     // clang-format on
 }
 
+// The file is empty before the first commit, so that a refused one has a state to return to.
+static bool create_revision_file(const char *path)
+{
+    int fd = folder_make(path) ? open(path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600) : -1;
+    return (fd >= 0 && close(fd) == 0) ||
+           CLI_FAIL(false, "cannot write %s: %s\n", path, strerror(errno));
+}
+
 static enum cli_exit run_file(const struct invocation *invocation)
 {
     const char *name = options_text(invocation->options, &option_name);
@@ -96,16 +107,22 @@ static enum cli_exit run_file(const struct invocation *invocation)
     if (stat(file, &status) == 0 && !S_ISREG(status.st_mode))
         return CLI_FAIL(CLI_USAGE, "%s is not a regular file, which a reload needs\n", file);
     local_node_set_defaults(&node);
+    // The control plane's user owns `state`, and must not be able to change this file.
+    char revision[PATH_MAX + 32];
+    (void)snprintf(revision, sizeof(revision), "%s.config/revision.yaml", node.state);
+    setenv(SOURCES_VARIABLE, revision, 1);
+    const char *selected = sources_select(file);
     struct config *config = NULL;
     struct config_problems problems;
-    enum error error = config_read_file(file, name, &config, &problems);
+    enum error error = config_read_file(selected, name, &config, &problems);
     if (error)
-        config_problems_print(&problems, file, stderr);
+        config_problems_print(&problems, selected, stderr);
     config_problems_fini(&problems);
     if (error)
         return error == ERROR_INVALID ? CLI_REFUSED : CLI_LOCAL;
     const char *api = options_text(invocation->options, &option_listen);
     bool is_clean = local_node_claim(&node, config->node.socket) &&
+                    create_revision_file(revision) &&
                     run_daemons(file, name, api, &node, &config->node);
     config_destroy(config);
     return is_clean ? CLI_OK : CLI_LOCAL;

@@ -1,0 +1,23 @@
+// Which source the data plane runs (base/config/sources.h). Main thread only.
+#pragma once
+
+#include "base/config/sources.h"
+#include "dataplane/daemon/daemon.h"
+
+struct source {
+    struct sources sources; // when it was chosen
+    const char *path;       // borrowed
+    uint64_t hash;          // of the text that was read
+    bool pauses_discovery;
+};
+
+struct source source_choose(const char *main_path);
+
+// Takes the configuration that was read from `source`, and returns the one to run. Files that
+// replace a revision keep the servers that it has discovered.
+struct config *source_complete(struct source *source, struct config *config, const char *node);
+
+// Records that `source` runs, and warns if it overrides the other one. `result` may be NULL.
+void source_adopt(struct daemon *daemon, const struct source *source, json_t *result);
+
+bool source_pauses_discovery(void);
