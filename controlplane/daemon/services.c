@@ -166,7 +166,6 @@ static int plane_descriptor(const struct controlplane *controlplane)
 static uint64_t turn_plane(struct controlplane *controlplane, uint64_t now_ns)
 {
     watch_monitor(controlplane, now_ns);
-    log_set_revision(plane_revision(controlplane->plane)); // an operator may reload it
     return UINT64_MAX;
 }
 

@@ -72,13 +72,15 @@ enum error view_changes(const json_t *result, bool all, FILE *out, FILE *notes)
     const json_t *changes = json_object_get(result, "changes");
     if (!json_is_array(changes))
         return ERROR_INVALID;
-    json_int_t revision = get_integer(result, "revision");
+    json_int_t revision = get_integer(result, "committed_revision");
     const char *reloaded = view_reloaded_files(result, out, notes);
-    if (json_array_size(changes) == 0) {
-        fprintf(out, "%s; still revision %" JSON_INTEGER_FORMAT "\n", reloaded, revision);
+    bool has_changes = json_array_size(changes) > 0;
+    fputs(has_changes ? "configuration reloaded" : reloaded, out);
+    if (revision > 0)
+        fprintf(out, "; %srevision %" JSON_INTEGER_FORMAT, has_changes ? "" : "still ", revision);
+    fputc('\n', out);
+    if (!has_changes)
         return ERROR_NONE;
-    }
-    fprintf(out, "revision %" JSON_INTEGER_FORMAT "\n", revision);
     enum error error = print_changes(changes, out);
     json_int_t left_out = get_integer(result, "left_out");
     if (left_out > 0)

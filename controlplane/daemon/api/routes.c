@@ -40,7 +40,7 @@ static void tell_plane(struct metrics *metrics, const struct plane_view *plane)
         return; // what it counted ends with it: its series end, too
     tell_build(metrics, "weir_build", "Version of the data plane.", plane->version);
     metrics_single(metrics, "weir_config_revision", STATS_GAUGE,
-                   "Revision of the configuration that the data plane runs.", plane->revision);
+                   "The running revision, or a count of reloads.", plane->revision);
     const json_t *faults = json_object_get(plane->heartbeat, "metrics"), *fault;
     for (size_t i = 0; (fault = json_array_get(faults, i)); i++) {
         const char *name = get_text_or(fault, "name", "");
@@ -202,6 +202,7 @@ static void get_status(void *context, const struct api_request *request, struct 
                                          "stuck", node_status_is_stuck(controlplane)));
     else
         json_object_set_new(dataplane, "why", json_string(plane.why));
+    json_object_update(dataplane, json_object_get(plane.heartbeat, "config"));
     const char *refused = controlplane->node ? node_refused_update(controlplane->node) : NULL;
     const char *files =
         rights_sees_secrets(request->caller) ? file_store_directory(controlplane->store) : NULL;

@@ -108,7 +108,7 @@ static size_t segments_wanted(const struct plane *plane)
     return count < PLANE_SEGMENTS_MAX ? count : PLANE_SEGMENTS_MAX;
 }
 
-uint64_t plane_revision(const struct plane *plane)
+static uint64_t plane_revision(const struct plane *plane)
 {
     bool known = plane->up && plane->segments->count > 0;
     return known ? stats_reader_revision(plane->segments->readers[0]) : 0;
@@ -140,12 +140,13 @@ static void take_heartbeat(struct plane *plane, json_t *reply, uint64_t now_ns)
     plane->heartbeat = json_incref(reply);
     plane->asked_ns = 0;
     plane->due_ns = now_ns + HEARTBEAT_NS;
+    const json_t *config = json_object_get(json_object_get(reply, "result"), "config");
+    log_set_revision(config ? get_unsigned(config, "committed_revision") : plane_revision(plane));
     if (plane->up)
         return;
     plane->up = true;
     plane->since_ns = clock_realtime_ns();
     plane->why[0] = '\0';
-    log_set_revision(plane_revision(plane));
     log_info("connected to the data plane",
              LOG_STRING("node", get_text_or(plane->status, "name", "")),
              LOG_STRING("version", get_text_or(plane->status, "version", "")),

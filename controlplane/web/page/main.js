@@ -101,10 +101,12 @@ function openSection() {
 
 /** @param {{name: string | null, role: string}} caller @param {Record<string, any>} status */
 function showNode(caller, status) {
-  const { up, revision } = status.dataplane;
+  const plane = status.dataplane;
+  const revision = plane.committed_revision ?? (status.active_revision && plane.revision);
   document.title = `${status.name} · Weir`;
   update(find("#node"), h("b", {}, status.name), ` · ${status.version}`,
-    up && status.active_revision > 0 && ` · revision ${revision}`);
+    plane.up && (revision ? ` · revision ${revision}` : " · from files"),
+    plane.files_differ && " · files differ", plane.last_reload_failed && " · last reload failed");
   update(find("#caller"), caller.name && `${caller.name} · ${caller.role}`);
   update(find("#account"), hasToken() ? "Sign out" : "Sign in");
   find("#account").hidden = false;

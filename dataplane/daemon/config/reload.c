@@ -36,7 +36,7 @@ void daemon_tell_source(void *context, const json_t *arguments, struct ipc_reply
 void daemon_tell_revision(const struct daemon *daemon)
 {
     uint64_t revision = daemon_revision(daemon);
-    log_set_revision(revision);
+    log_set_revision(daemon->config->revision);
     if (daemon->plane)
         plane_set_revision(daemon->plane, revision);
     if (daemon->streams)

@@ -3,11 +3,17 @@
 #include <stdlib.h>
 
 #include "base/config/edit/found.h"
+#include "base/config/origins.h"
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "base/os/file.h"
 #include "dataplane/daemon/config/warnings.h"
 
+#define COST_FACTOR 50 // periodic comparisons take at most 2 % of the main thread
+
 static struct source running;
+static bool differs;
+static uint64_t compare_ns; // when `differs` expires
 
 struct source source_choose(const char *main_path)
 {
@@ -25,6 +31,7 @@ static bool replaces_revision(const struct source *source)
 struct config *source_complete(struct source *source, struct config *config, const char *node)
 {
     source->hash = sources_hash(config_source(config));
+    source->was_assembled = config->revision == 0 && config_is_assembled(config_source(config));
     source->pauses_discovery = replaces_revision(source) && config_has_discover(config);
     if (!source->pauses_discovery)
         return config;
@@ -69,9 +76,43 @@ void source_adopt(struct daemon *daemon, const struct source *source, json_t *re
         sources_record(sources->selects_revision);
     daemon->source_hash = source->hash;
     running = *source;
+    compare_ns = 0;
+    log_set_revision(source_revision(daemon));
+    if (source_revision(daemon) > 0)
+        json_object_set_new(result, "committed_revision",
+                            json_integer((json_int_t)source_revision(daemon)));
+}
+
+uint64_t source_revision(const struct daemon *daemon)
+{
+    return replaces_revision(&running) ? 0 : daemon->config->revision;
+}
+
+bool source_differs(const struct daemon *daemon, bool is_exact)
+{
+    const uint64_t began_ns = clock_monotonic_ns();
+    if (daemon->has_lost_monitor || (!is_exact && began_ns < compare_ns))
+        return differs;
+    bool assembles = sources_revision_file(NULL) || running.was_assembled;
+    const struct sources now =
+        sources_survey(&(struct config_assembly){.path = daemon->config_path}, assembles);
+    differs = now.files_hash !=
+              (running.sources.selects_revision ? running.sources.revision_hash : running.hash);
+    compare_ns =
+        began_ns + NANOSECONDS_PER_SECOND + (COST_FACTOR * (clock_monotonic_ns() - began_ns));
+    return differs;
 }
 
 bool source_pauses_discovery(void)
 {
     return running.pauses_discovery;
+}
+
+void source_describe(const struct daemon *daemon, bool is_exact, json_t *status)
+{
+    json_object_update_new(status, json_pack("{s:s*, s:I, s:b, s:b}", "source",
+                                             is_exact ? running.path : NULL, "committed_revision",
+                                             (json_int_t)source_revision(daemon), "files_differ",
+                                             source_differs(daemon, is_exact), "last_reload_failed",
+                                             daemon->has_failed_reload));
 }

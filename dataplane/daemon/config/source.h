@@ -9,6 +9,7 @@ struct source {
     const char *path;       // borrowed
     uint64_t hash;          // of the text that was read
     bool pauses_discovery;
+    bool was_assembled;
 };
 
 struct source source_choose(const char *main_path);
@@ -20,4 +21,12 @@ struct config *source_complete(struct source *source, struct config *config, con
 // Records that `source` runs, and warns if it overrides the other one. `result` may be NULL.
 void source_adopt(struct daemon *daemon, const struct source *source, json_t *result);
 
+// Returns the committed revision that runs, or 0.
+uint64_t source_revision(const struct daemon *daemon);
+// Returns true if the operator's files have another text than the one that runs. Without
+// `is_exact`, the result may be some seconds old.
+bool source_differs(const struct daemon *daemon, bool is_exact);
 bool source_pauses_discovery(void);
+
+// Adds the fields of the status that need no role. `is_exact` also adds the path that runs.
+void source_describe(const struct daemon *daemon, bool is_exact, json_t *status);

@@ -28,6 +28,10 @@ void faults_report(const struct daemon *daemon, json_t *status, json_t *metrics)
          daemon->has_lost_monitor, NULL, PRIVILEGES_LOST "; restart weir-dataplane"},
         {"weir_config_last_reload_failed", "1 from a failed reload until one succeeds.",
          daemon->has_failed_reload, NULL, "the last reload failed; run weirctl reload again"},
+        {"weir_config_committed_revision", "The running revision, or 0 for uncommitted files.",
+         source_revision(daemon), NULL, NULL},
+        {"weir_config_files_differ", "1 while the files differ from what runs.",
+         source_differs(daemon, false), NULL, NULL},
         {"weir_config_reloads_refused_total", "Reloads that have failed.", daemon->reloads_refused,
          "reloads_refused", NULL},
         {"weir_control_socket_refused_total", "Control socket clients beyond the limit.",
@@ -43,7 +47,7 @@ void faults_report(const struct daemon *daemon, json_t *status, json_t *metrics)
                                                  fault->help, "value", number(fault->value)));
         if (fault->key)
             set_number(status, fault->key, fault->value);
-        else if (fault->value)
+        else if (fault->value && fault->warning)
             json_array_append_new(get_or_add(status, "warnings", json_array),
                                   json_string(fault->warning));
     }

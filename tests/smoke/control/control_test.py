@@ -102,7 +102,7 @@ class ControlPlane(StreamTest):
         self.assertEqual(0, self.front.stop())
         self.wait_for_plane(0)
         self.control.process.wait_for_words("unreachable ")
-        self.assertRegex(self.control.process.said(), "unreachable .* revision=2\n")  # in each line
+        self.assertNotIn("revision=", self.front.process.said())  # nothing was committed
 
     def commit(self, text, *options):
         """What `weirctl config commit` says, and whether the nodes took it."""

@@ -14,7 +14,8 @@ static void shows_the_status_line_by_line(void **state)
     static const struct view_case cases[] = {
         {
             .json = "{\"name\":\"lb1\",\"version\":\"0.1.0\",\"pid\":4711,\"uptime_s\":273906,"
-                    "\"revision\":3,\"reloads_refused\":1,\"config\":\"/etc/weir/"
+                    "\"source\":\"/r.yaml\",\"files_differ\":true,"
+                    "\"committed_revision\":3,\"reloads_refused\":1,\"config\":\"/etc/weir/"
                     "weir.yaml\",\"workers\":2,\"stream_workers\":1,"
                     "\"poll\":\"adaptive\",\"huge_pages\":false,\"clients_accepted\":12,"
                     "\"clients_refused\":1,\"clients_malformed\":2,\"clients_stalled\":3,"
@@ -25,7 +26,9 @@ static void shows_the_status_line_by_line(void **state)
                    "pid                    4711\n"
                    "uptime                 3d 4h\n"
                    "configuration          /etc/weir/weir.yaml\n"
+                   "running from           /r.yaml\n"
                    "revision               3\n"
+                   "files differ           yes\n"
                    "reloads refused        1\n"
                    "drained                no\n"
                    "workers                2\n"
@@ -49,7 +52,9 @@ static void shows_the_status_line_by_line(void **state)
                    "pid                    -\n"
                    "uptime                 59s\n"
                    "configuration          -\n"
+                   "running from           -\n"
                    "revision               -\n"
+                   "files differ           -\n"
                    "reloads refused        -\n"
                    "drained                -\n"
                    "workers                -\n"
@@ -505,14 +510,14 @@ static void shows_a_line_a_change(void **state)
                     "{\"path\":\"pools.web.members.s1.weight\",\"before\":\"1\",\"after\":\"5\"},"
                     "{\"path\":\"pools.web.members.s2\",\"before\":null,\"after\":\"10.0.0.2\"},"
                     "{\"path\":\"vips.old\",\"before\":\"198.51.100.1\",\"after\":null}]}",
-            .out = "revision 4\n"
+            .out = "configuration reloaded\n"
                    "~ pools.web.members.s1.weight  1 -> 5\n"
                    "+ pools.web.members.s2         10.0.0.2\n"
                    "- vips.old                     198.51.100.1\n",
             .notes = "and 7 more changes\n",
         },
         {
-            .json = "{\"revision\":4,\"changes\":[]}",
+            .json = "{\"committed_revision\":4,\"changes\":[]}",
             .out = "nothing changed; still revision 4\n",
             .notes = "",
         },

@@ -222,7 +222,7 @@ static void prints_answers_and_refusals(void **state)
          "/w.yaml:3:14: wrong: `magle`\n  did you mean maglev?\n"
          "/w.yaml:5:1: missing\n  add it\n"
          "weirctl: 2 problems in /w.yaml\n  it goes on\n"},
-        {"reload", 0, "nothing changed; still revision 5\n", ""},
+        {"reload", 0, "nothing changed\n", ""},
         {"show workers --json", 0,
          "{\n  \"workers\": [\n    {\n      \"worker\": 0,\n      \"busy_percent\": 0.1\n    }\n"
          "  ]\n}\n",
