@@ -1,19 +1,28 @@
 """Weir loses no text of the operator, and makes none more readable."""
 
+import json
 import os
 import pathlib
+import random
 import signal
 
 import harness
+from installed import machine
 from lab import wait_until
 from operations import OperationsTest
 from streams import PLAIN
 
+SEED = int(os.environ.get("WEIR_SEED", "1"))
 HEAD = f"stream: {{cores: [0], connections: 100}}\nlisteners: [{{address: {PLAIN}}}]\n"
 
 
 def site(body, more=""):
     return f"routes: [{{name: a, {more}respond: {{status: 200, body: {body}}}}}]\n"
+
+
+def shuffled(steps, rounds):
+    print("WEIR_SEED", SEED)
+    return enumerate(random.Random(SEED).sample(steps * rounds, len(steps) * rounds), 2)
 
 
 class Packaged(OperationsTest):
@@ -71,6 +80,163 @@ class Packaged(OperationsTest):
         self.a.start_control()
         wait_until(lambda: "edited" in self.a.ctl("config", "history").stdout, 10, "the report")
         self.assertEqual(edit, self.main.read_text())
+
+    def test_no_order_of_changes_loses_an_edit(self):
+        a, servers, marks = self.a, self.main.with_name("servers"), []
+        servers.write_text("127.0.0.1:9001\n")
+        head = HEAD + f"backends: [{{name: b, discover: {{file: {servers}}}}}]\n"
+        self.commit(head + site(1))
+        for number, step in shuffled(["reload", "commit", "rollback", "discover", "kill"], 3):
+            if step in ("discover", "kill"):
+                servers.write_text(servers.read_text() + f"127.0.0.1:{9000 + number}\n")
+            if step == "kill":
+                a.control.kill()
+            marks.append(f"# edit {number}\n")
+            with self.main.open("a") as file:
+                file.write(marks[-1])
+            if step == "reload":
+                self.assertTrue(a.ask("show", "status")["files_differ"])
+                a.ctl("reload")
+            elif step == "commit":
+                self.commit(head + site(number))
+            elif step == "rollback":
+                a.ctl("config", "rollback", "1")
+            elif step == "kill":
+                a.start_control()
+            a.ctl("reload")
+            port = servers.read_text().split()[-1]
+            wait_until(lambda port=port: port in a.ctl("show", "servers").stdout, 20, port)
+            self.assertFalse(a.ask("show", "status")["files_differ"])
+            kept = self.main.read_text() + "".join(self.copies())
+            self.assertEqual([], [mark for mark in marks if mark not in kept])
+
+
+class Run(harness.LabTest):
+    """Compares `weirctl run` with a model. A version of the files is the body that it serves."""
+
+    MAIN = (HEAD + "# mine\nnode: {user: weir}\ninclude: sites\n"
+            "backends: [{name: b, discover: {file: ../servers}}]\n")
+
+    def setUp(self):
+        super().setUp()
+        self.terminal = machine(self, "web", self.lab.namespace("here"))
+        self.expect = self.terminal.expect
+        self.expect(f"mkdir -p /run/site/sites && cd /run/site && printf '{self.MAIN}' >a.yaml && "
+                    "echo 127.0.0.1:9001 >../servers")
+        self.addCleanup(lambda: print(self.terminal.type("tail -n 30 ../log")[1]))
+        self.revisions, self.files_at_commit, self.port = [], None, 9001
+        self.edit(1)
+        self.start()
+        self.commit(1)
+
+    def ctl(self, words, code=0):
+        status, output = self.terminal.type(f"weirctl {words}")
+        self.assertEqual(code, status, output)
+        return output
+
+    def write(self, text):
+        self.expect(f"printf '{text}' >../next && chmod 600 ../next && mv ../next sites/a.yaml")
+
+    def selects_revision(self):
+        return self.revisions and self.files in (self.revisions[-1], self.files_at_commit)
+
+    def loaded(self):
+        self.has_failed = False
+        if self.selects_revision():
+            self.runs, self.revision = self.revisions[-1], len(self.revisions)
+        else:
+            self.runs, self.revision, self.files_at_commit = self.files, 0, None
+
+    def committed(self, words, body):
+        output = self.ctl(f"config {words}")
+        self.assertEqual(not self.selects_revision() and body != self.files,
+                         "at routes.a.respond.body" in output, output)
+        if " is active" in output:
+            self.revisions.append(body)
+            self.files_at_commit = self.files
+            self.loaded()
+        self.assertEqual(body, self.runs)
+        self.expect(f"grep '^{len(self.revisions)} ' /var/lib/weir/*/*/runs")
+
+    def start(self):
+        self.expect("weirctl run a.yaml >>../log & pid=$!")
+        self.expect("weirctl config history | grep ^web")
+        self.loaded()
+
+    def edit(self, number):
+        self.files = f"edit{number}"
+        self.write(site(self.files))
+
+    def reload(self, _):
+        self.assertEqual(self.revision > 0 and not self.selects_revision(),
+                         "replace the last commit" in self.ctl("reload"))
+        self.loaded()
+
+    def edit_and_undo(self, number):
+        before = self.files
+        for each in number, before.removeprefix("edit"):
+            self.edit(each)
+            self.reload(each)
+
+    def mistype(self, _):
+        self.write("routes: [")
+        self.ctl("reload", 1)
+        self.write(site(self.files))
+        self.has_failed = True
+
+    def commit(self, _):
+        self.committed("commit a.yaml", self.files)
+
+    def set_value(self, number):
+        self.ctl(f"config set routes.a.respond.body set{number}")
+        self.committed("commit", f"set{number}")
+
+    def rollback(self, number):
+        index = number % len(self.revisions)
+        self.committed(f"rollback {index + 1}", self.revisions[index])
+
+    def discover(self, number):
+        self.port = 9000 + number
+        self.expect(f"echo 127.0.0.1:{self.port} >>../servers")
+        if not self.selects_revision():
+            self.commit(number)
+        self.expect(f"weirctl show servers | grep {self.port} && ! ls /var/lib/weir/*/*/*.before")
+        self.loaded()
+
+    def upgrade(self, _):
+        self.ctl("upgrade")
+        self.loaded()
+
+    def kill(self, _):
+        self.terminal.type("kill -9 $(pgrep -P $pid) $pid; wait $pid")
+        self.expect("! pgrep -r D,R,S weir")  # the terminal has its own PID namespace
+        self.start()
+
+    def check(self):
+        self.expect(f"test $(curl -sS 127.0.0.1:{PLAIN}) = {self.runs}")
+        self.assertIn(str(self.port), self.ctl("show servers"))
+        wanted = {"committed_revision": self.revision, "files_differ": self.files != self.runs,
+                  "last_reload_failed": self.has_failed}
+        status = json.loads(self.ctl("show status --json"))
+        self.assertEqual(wanted, {key: status[key] for key in wanted})
+        self.assertEqual(self.revision == 0, status["source"] == "/run/site/a.yaml")
+        for key, value in wanted.items():
+            self.expect(f"curl -s 127.0.0.1:9600/metrics | grep -x 'weir_config_{key} {value:d}'")
+        page = json.loads(self.expect("curl -s 127.0.0.1:9600/v1/status"))["dataplane"]
+        self.assertEqual(wanted, {key: page[key] for key in wanted})
+        self.expect(f"find . -type f | sort | xargs cat | "
+                    f"cmp - <(printf '{self.MAIN}{site(self.files)}')")
+        self.expect("! setpriv --reuid=weir --regid=nogroup --clear-groups "
+                    "grep -rls respond /var/lib/weir | grep .")
+
+    def test_the_files_stay_and_the_status_is_true(self):
+        steps = [self.edit, self.edit, self.reload, self.edit_and_undo, self.mistype, self.commit,
+                 self.set_value, self.rollback, self.discover, self.upgrade, self.kill]
+        always = [self.set_value, self.reload, self.kill, self.edit_and_undo, self.kill]
+        for number, step in (*enumerate(always, 100), *shuffled(steps, 3)):
+            print(number, step.__name__)
+            step(number)
+            self.check()
 
 
 if __name__ == "__main__":
