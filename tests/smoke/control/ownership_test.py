@@ -66,6 +66,13 @@ class Packaged(OperationsTest):
             self.a.start_control()
         self.assertEqual(edits, self.copies())
 
+    def test_compare_warns_of_an_edit(self):
+        self.commit(HEAD + site("one"))
+        self.a.ctl("config", "set", "routes.a.respond.body", "two")
+        self.assertEqual("", self.a.ctl("config", "compare").stderr)
+        self.main.write_text(HEAD + site("edit"))
+        wait_until(lambda: "has an edit" in self.a.ctl("config", "compare").stderr, 10, "a warning")
+
     def test_recovery_leaves_an_edit_alone(self):
         servers = self.main.with_name("servers")
         servers.write_text("127.0.0.1:9001\n")
