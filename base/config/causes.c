@@ -1,7 +1,9 @@
+// Finds the code and the key of a problem.
 // A key has only names of the schema and of list items, because an unknown key may be a secret.
-#include "base/config/causes_priv.h"
+#include <stdlib.h>
 
 #include "base/config/edit/edit_priv.h"
+#include "base/config/problems_priv.h"
 #include "base/config/schema/schema_table_priv.h"
 
 static bool is_at(const struct tree_node *node, const struct config_problem *problem)
@@ -39,26 +41,17 @@ static const struct tree_node *find(const struct schema_record *record,
     return node;
 }
 
-void causes_find(struct config_problems *problems, const struct tree_node *root)
+void problems_identify(struct config_problems *problems, const struct tree_node *root)
 {
     static const char *const codes[] = {[CONFIG_PROBLEM_UNKNOWN_KEY] = "unknown-key",
                                         [CONFIG_PROBLEM_UNKNOWN_NAME] = "unknown-name",
                                         [CONFIG_PROBLEM_OTHER] = "invalid-value"};
     for (uint32_t i = 0; root && i < problems->count; i++) {
-        const struct config_problem *problem = &problems->items[i];
-        struct stored_cause *cause = &((struct problem_store *)problems->items)->causes[i];
-        const struct tree_node *node = find(&schema_root, root, problem, cause->key);
-        cause->message = problem->message;
-        cause->code = node->tag ? "unusable-secret" : codes[problem->rank];
+        struct config_problem *problem = &problems->items[i];
+        char key[CONFIG_PATH_SIZE] = "";
+        const struct tree_node *node = find(&schema_root, root, problem, key);
+        problem->code = node->tag ? "unusable-secret" : codes[problem->rank];
+        free(problem->key);
+        problem->key = strdup(key);
     }
-}
-
-struct config_cause config_problem_cause(const struct config_problems *problems, uint32_t index)
-{
-    const struct stored_cause *causes = ((const struct problem_store *)problems->items)->causes;
-    for (uint32_t i = 0; i < problems->count; i++) {
-        if (causes[i].message == problems->items[index].message)
-            return (struct config_cause){causes[i].code, causes[i].key};
-    }
-    return (struct config_cause){"unreadable", ""};
 }

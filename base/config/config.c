@@ -8,7 +8,6 @@
 
 #include "base/bytes/text.h"
 #include "base/config/assemble.h"
-#include "base/config/causes_priv.h"
 #include "base/config/edit/secrets_priv.h"
 #include "base/config/origins_priv.h"
 #include "base/config/problems_priv.h"
@@ -185,7 +184,7 @@ static enum error read_text(struct span text, struct read_options options, struc
     secrets_mask_words(problems->count > 0 ? problems : &owned->warnings, text, root, &scratch);
     if (problems->count > 0)
         problems_explain_lookalikes(problems, text);
-    causes_find(problems, root);
+    problems_identify(problems, root);
     origins_locate(&owned->origins, problems->count > 0 ? problems : &owned->warnings);
     arena_fini(&scratch);
 

@@ -24,6 +24,9 @@ struct config_problem {
     char *remedy;  // what to do
     enum config_problem_rank rank;
     char *file; // owned; NULL: the text that was read
+    // These two identify the problem, whatever its wording and wherever its text is stored.
+    const char *code; // static; docs/reference/weirctl-json.md lists them
+    char *key;        // as in "routes.shop.backend"; owned, or NULL
 };
 
 static inline const char *config_problem_file(const struct config_problem *problem,

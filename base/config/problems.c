@@ -6,7 +6,6 @@
 
 #include "base/bytes/escape.h"
 #include "base/check.h"
-#include "base/config/causes_priv.h"
 
 #define WORDS_BYTES_MAX 80u
 
@@ -47,12 +46,12 @@ void problems_add(struct config_problems *problems, uint32_t line, uint32_t colu
         return;
     }
     if (!problems->items) {
-        struct problem_store *store = calloc(1, sizeof(*store));
-        CHECK(store);
-        problems->items = store->items;
+        problems->items = calloc(CONFIG_PROBLEMS_MAX, sizeof(*problems->items));
+        CHECK(problems->items);
     }
     struct config_problem *problem = &problems->items[problems->count++];
     problem->rank = CONFIG_PROBLEM_OTHER;
+    problem->code = "unreadable";
     problem->line = line;
     problem->column = column;
     problem->words = printable_words(words);
@@ -124,6 +123,7 @@ void config_problems_fini(struct config_problems *problems)
 {
     for (uint32_t i = 0; i < problems->count; i++) {
         free(problems->items[i].file);
+        free(problems->items[i].key);
         free(problems->items[i].words);
         free(problems->items[i].message);
         free(problems->items[i].remedy);

@@ -22,3 +22,8 @@ void problems_merge(struct config_problems *into, const struct config_problems *
 // Adds a problem that names a character such as a non-breaking space, if a line with a problem has
 // one.
 void problems_explain_lookalikes(struct config_problems *problems, struct span text);
+
+struct tree_node;
+
+// Sets each problem's code and key. Call it while the positions are still those of `root`.
+void problems_identify(struct config_problems *problems, const struct tree_node *root);

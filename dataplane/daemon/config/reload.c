@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/config/causes.h"
 #include "base/config/files.h"
 #include "base/config/model/privileges.h"
 #include "base/config/origins.h"
@@ -82,11 +81,11 @@ static void report_problems(const char *file, const struct config_problems *prob
 {
     json_t *items = json_array();
     for (uint32_t i = 0; i < problems->count; i++) {
-        log_problem(config_problem_file(&problems->items[i], file), &problems->items[i]);
-        json_t *item = warnings_describe(file, &problems->items[i]);
-        const struct config_cause cause = config_problem_cause(problems, i);
-        json_object_update_new(
-            item, json_pack("{s:s, s:o}", "code", cause.code, "key", ipc_text(cause.key)));
+        const struct config_problem *problem = &problems->items[i];
+        log_problem(config_problem_file(problem, file), problem);
+        json_t *item = warnings_describe(file, problem);
+        json_object_set_new(item, "code", json_string(problem->code));
+        json_object_set_new(item, "key", ipc_text(problem->key ? problem->key : ""));
         json_array_append_new(items, item);
     }
     uint32_t count = problems->count + problems->left_out;
