@@ -32,7 +32,7 @@ static void tell_build(struct metrics *metrics, const char *name, const char *he
     metrics_info(metrics, name, help, labels.text);
 }
 
-static void tell_plane(struct metrics *metrics, const struct plane_view *plane)
+static void tell_plane(struct metrics *metrics, const struct plane_view *plane, struct node *node)
 {
     metrics_single(metrics, "weir_up", STATS_GAUGE,
                    "1 if the control plane is connected to its data plane.", plane->up);
@@ -41,6 +41,10 @@ static void tell_plane(struct metrics *metrics, const struct plane_view *plane)
     tell_build(metrics, "weir_build", "Version of the data plane.", plane->version);
     metrics_single(metrics, "weir_config_revision", STATS_GAUGE,
                    "The running revision, or a count of reloads.", plane->revision);
+    if (node)
+        metrics_single(metrics, "weir_config_files_differ", STATS_GAUGE,
+                       "1 while the files differ from what runs.",
+                       node_files_differ(node, plane->heartbeat));
     const json_t *faults = json_object_get(plane->heartbeat, "metrics"), *fault;
     for (size_t i = 0; (fault = json_array_get(faults, i)); i++) {
         const char *name = get_text_or(fault, "name", "");
@@ -99,7 +103,7 @@ static bool write_piece(struct scrape *scrape)
 {
     if (!scrape->begun) {
         struct plane_view plane = plane_view(scrape->controlplane->plane);
-        tell_plane(&scrape->metrics, &plane);
+        tell_plane(&scrape->metrics, &plane, scrape->controlplane->node);
         scrape->segments = plane.segments;
         if (plane.segments)
             plane_segments_acquire(plane.segments);
@@ -203,6 +207,9 @@ static void get_status(void *context, const struct api_request *request, struct 
     else
         json_object_set_new(dataplane, "why", json_string(plane.why));
     json_object_update(dataplane, json_object_get(plane.heartbeat, "config"));
+    if (plane.up && controlplane->node)
+        json_object_set_new(dataplane, "files_differ",
+                            json_boolean(node_files_differ(controlplane->node, plane.heartbeat)));
     const char *refused = controlplane->node ? node_refused_update(controlplane->node) : NULL;
     const char *files =
         rights_sees_secrets(request->caller) ? file_store_directory(controlplane->store) : NULL;

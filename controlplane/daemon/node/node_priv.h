@@ -1,4 +1,4 @@
-// The state of a node. Only node.c changes it.
+// The state of a node.
 #pragma once
 
 #include "controlplane/daemon/node/plane_file.h"
@@ -62,4 +62,7 @@ struct node {
     bool doubts_source;
     uint64_t file_hash;       // of the file without an edit
     struct ipc_client *probe; // owned; NULL: no request is open
+
+    bool files_differ; // see node_files_differ()
+    uint64_t files_differ_until_ns;
 };

@@ -1,5 +1,9 @@
 // What the API and the metrics read of a node's updates.
+#include "base/ipc/json_get.h"
+#include "base/os/clock.h"
 #include "controlplane/daemon/node/node_priv.h"
+
+#define COST_FACTOR 50 // comparisons of the files take at most 2 % of the loop's time
 
 uint64_t node_revision(const struct node *node)
 {
@@ -31,4 +35,18 @@ const char *node_refused_update(const struct node *node)
     if (node->self.refused && node->self.runs != commit_active(node->options.commit))
         return "revision";
     return node->members_refused[0] ? "discovery" : NULL;
+}
+
+bool node_files_differ(struct node *node, const json_t *heartbeat)
+{
+    const json_t *expected = json_object_get(heartbeat, "files"); // releases before 0.5.0 lack it
+    const uint64_t began_ns = clock_monotonic_ns();
+    if (expected && began_ns >= node->files_differ_until_ns) {
+        const struct sources sources =
+            sources_survey(&(struct config_assembly){.path = node->options.config},
+                           get_flag(expected, "assembled"));
+        node->files_differ = sources.files_hash != (uint64_t)get_integer(expected, "hash");
+        node->files_differ_until_ns = began_ns + (COST_FACTOR * (clock_monotonic_ns() - began_ns));
+    }
+    return expected && node->files_differ;
 }

@@ -5,15 +5,10 @@
 #include "base/config/edit/found.h"
 #include "base/config/origins.h"
 #include "base/log.h"
-#include "base/os/clock.h"
 #include "base/os/file.h"
 #include "dataplane/daemon/config/warnings.h"
 
-#define COST_FACTOR 50 // periodic comparisons take at most 2 % of the main thread
-
 static struct source running;
-static bool differs;
-static uint64_t compare_ns; // when `differs` expires
 
 struct source source_choose(const char *main_path)
 {
@@ -76,7 +71,6 @@ void source_adopt(struct daemon *daemon, const struct source *source, json_t *re
         sources_record(sources->selects_revision);
     daemon->source_hash = source->hash;
     running = *source;
-    compare_ns = 0;
     log_set_revision(source_revision(daemon));
     if (source_revision(daemon) > 0)
         json_object_set_new(result, "committed_revision",
@@ -88,31 +82,41 @@ uint64_t source_revision(const struct daemon *daemon)
     return replaces_revision(&running) ? 0 : daemon->config->revision;
 }
 
-bool source_differs(const struct daemon *daemon, bool is_exact)
-{
-    const uint64_t began_ns = clock_monotonic_ns();
-    if (daemon->has_lost_monitor || (!is_exact && began_ns < compare_ns))
-        return differs;
-    bool assembles = sources_revision_file(NULL) || running.was_assembled;
-    const struct sources now =
-        sources_survey(&(struct config_assembly){.path = daemon->config_path}, assembles);
-    differs = now.files_hash !=
-              (running.sources.selects_revision ? running.sources.revision_hash : running.hash);
-    compare_ns =
-        began_ns + NANOSECONDS_PER_SECOND + (COST_FACTOR * (clock_monotonic_ns() - began_ns));
-    return differs;
-}
-
 bool source_pauses_discovery(void)
 {
     return running.pauses_discovery;
 }
 
-void source_describe(const struct daemon *daemon, bool is_exact, json_t *status)
+// Returns the hash that the operator's files have if they are what runs.
+static uint64_t expected_hash(void)
 {
-    json_object_update_new(status, json_pack("{s:s*, s:I, s:b, s:b}", "source",
-                                             is_exact ? running.path : NULL, "committed_revision",
-                                             (json_int_t)source_revision(daemon), "files_differ",
-                                             source_differs(daemon, is_exact), "last_reload_failed",
-                                             daemon->has_failed_reload));
+    return running.sources.selects_revision ? running.sources.revision_hash : running.hash;
+}
+
+static bool assembles(void)
+{
+    return sources_revision_file(NULL) || running.was_assembled;
+}
+
+static json_t *describe(const struct daemon *daemon)
+{
+    return json_pack("{s:I, s:b}", "committed_revision", (json_int_t)source_revision(daemon),
+                     "last_reload_failed", daemon->has_failed_reload);
+}
+
+void source_add_to_status(const struct daemon *daemon, json_t *status)
+{
+    const struct config_assembly files = {.path = daemon->config_path};
+    bool differ = !daemon->has_lost_monitor &&
+                  sources_survey(&files, assembles()).files_hash != expected_hash();
+    json_object_update_new(status, describe(daemon));
+    json_object_update_new(
+        status, json_pack("{s:s*, s:b}", "source", running.path, "files_differ", differ));
+}
+
+void source_add_to_heartbeat(const struct daemon *daemon, json_t *heartbeat)
+{
+    json_object_update_new(heartbeat, json_pack("{s:o, s:{s:I, s:b}}", "config", describe(daemon),
+                                                "files", "hash", (json_int_t)expected_hash(),
+                                                "assembled", assembles()));
 }

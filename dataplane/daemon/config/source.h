@@ -23,10 +23,8 @@ void source_adopt(struct daemon *daemon, const struct source *source, json_t *re
 
 // Returns the committed revision that runs, or 0.
 uint64_t source_revision(const struct daemon *daemon);
-// Returns true if the operator's files have another text than the one that runs. Without
-// `is_exact`, the result may be some seconds old.
-bool source_differs(const struct daemon *daemon, bool is_exact);
 bool source_pauses_discovery(void);
 
-// Adds the fields of the status that need no role. `is_exact` also adds the path that runs.
-void source_describe(const struct daemon *daemon, bool is_exact, json_t *status);
+void source_add_to_status(const struct daemon *daemon, json_t *status);
+// Reads no file, so that a hung mount cannot stall the main thread. The control plane compares.
+void source_add_to_heartbeat(const struct daemon *daemon, json_t *heartbeat);

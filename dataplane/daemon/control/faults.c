@@ -30,8 +30,6 @@ void faults_report(const struct daemon *daemon, json_t *status, json_t *metrics)
          daemon->has_failed_reload, NULL, "the last reload failed; run weirctl reload again"},
         {"weir_config_committed_revision", "The running revision, or 0 for uncommitted files.",
          source_revision(daemon), NULL, NULL},
-        {"weir_config_files_differ", "1 while the files differ from what runs.",
-         source_differs(daemon, false), NULL, NULL},
         {"weir_config_reloads_refused_total", "Reloads that have failed.", daemon->reloads_refused,
          "reloads_refused", NULL},
         {"weir_control_socket_refused_total", "Control socket clients beyond the limit.",

@@ -99,7 +99,7 @@ void show_status(void *context, const json_t *arguments, struct ipc_reply *reply
     set_number(status, "stream_workers", daemon->streams ? streams_workers(daemon->streams) : 0);
     json_object_set_new(status, "upgradable", json_boolean(!upgrade_obstacle(daemon)));
     set_number(status, "clients_accepted", ipc_server_counts(daemon->server).accepted);
-    source_describe(daemon, true, status);
+    source_add_to_status(daemon, status);
     faults_report(daemon, status, NULL);
     set_log_clients(daemon, status);
     json_object_set_new(status, "old_processes", retired_status(daemon));

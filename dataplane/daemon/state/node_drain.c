@@ -157,6 +157,6 @@ void node_show_status(void *context, const json_t *arguments, struct ipc_reply *
                   number(sync_flows_at_risk(daemon)), "stall_ms",
                   number(announce_stall_ns(daemon, now_ns) / NANOSECONDS_PER_MILLISECOND), "drain",
                   daemon->announce.drained ? drain_progress(daemon, now_ns) : NULL);
-    source_describe(daemon, false, get_or_add(reply->result, "config", json_object));
+    source_add_to_heartbeat(daemon, reply->result);
     faults_report(daemon, NULL, get_or_add(reply->result, "metrics", json_array));
 }
