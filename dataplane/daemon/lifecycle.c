@@ -242,6 +242,19 @@ void services_drain(struct daemon *daemon)
     daemon->upgrade.server = NULL;
 }
 
+// A stop would close a connection whose request is on its way. The time is short, because the old
+// process opens its ports only after this one has exited.
+void services_drain_after_failure(struct daemon *daemon)
+{
+    if (!daemon->streams)
+        return;
+    const uint64_t until_ns = clock_monotonic_ns() + (2 * NANOSECONDS_PER_SECOND);
+    streams_stop_accepting(daemon->streams);
+    while (!streams_are_idle(daemon->streams) && !daemon->announce.stopping &&
+           clock_monotonic_ns() < until_ns)
+        daemon->announce.stopping = wait_once(daemon, clock_monotonic_ns());
+}
+
 void services_await_connections(struct daemon *daemon, uint64_t timeout_ns)
 {
     uint64_t until_ns = clock_monotonic_ns() + timeout_ns;

@@ -491,6 +491,8 @@ static int run(struct daemon *daemon, const struct source *source, struct takeov
     }
     if (daemon->upgrade.phase == UPGRADE_DONE)
         services_drain(daemon);
+    else if (error && is_successor)
+        services_drain_after_failure(daemon);
     services_stop(daemon);
 
 remove_folder:

@@ -88,5 +88,7 @@ void services_stop(struct daemon *daemon);
 const char *services_state_file_at(uint32_t index);
 // Serves the remaining connections after an upgrade, until `drain-timeout` or a stop.
 void services_drain(struct daemon *daemon);
+// Briefly serves the connections that a new process has accepted before its start failed.
+void services_drain_after_failure(struct daemon *daemon);
 // Serves the remaining connections during a stop. A second SIGTERM or SIGINT ends the wait.
 void services_await_connections(struct daemon *daemon, uint64_t timeout_ns);

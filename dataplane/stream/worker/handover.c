@@ -157,6 +157,11 @@ void streams_retire(struct streams *streams)
     filter_services_retire(streams);
     if (streams->cache)
         http_cache_retire(streams->cache);
+    streams_stop_accepting(streams);
+}
+
+void streams_stop_accepting(struct streams *streams)
+{
     for (uint32_t w = 0; w < streams->worker_count; w++) {
         atomic_store(&streams->workers[w].retires, true);
         transport_wake(streams->workers[w].transport);

@@ -54,5 +54,7 @@ uint64_t streams_include_old(struct streams *streams, struct stats_reader *const
 // Stops accepting, and lets every connection end in its own time. Afterwards the configuration
 // cannot change, and streams_turn() must not be called.
 void streams_retire(struct streams *streams);
+// Does only the workers' part of that, for a process that has no successor.
+void streams_stop_accepting(struct streams *streams);
 // Returns true when a retired or stopped stream plane has no connection left.
 bool streams_are_idle(const struct streams *streams);
