@@ -150,6 +150,11 @@ static void clients_push_each_other_out_one_after_the_other(void **state)
     rig_say(first, GET_WITH_ID);
     int server = rig_accept(&rig, NULL);
     rig_say(second, GET_WITH_ID);
+    for (int i = 0; i < 3; i++) { // only a queue that loses requests is a standing one
+        int impatient = rig_request(&rig, GET_WITH_ID);
+        rig_settle(&rig);
+        close(impatient);
+    }
     rig_outlast_ms(&rig, 1500);
     for (int i = 0; i < CLIENTS; i++)
         rig_say(clients[i], GET_WITH_ID GET_WITH_ID);

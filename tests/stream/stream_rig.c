@@ -380,12 +380,12 @@ static bool skip_client(void *context, uint32_t worker, const struct proxy_clien
     return true;
 }
 
+// A busy worker may miss the deadline of one request.
 static void walk_clients(const struct stream_rig *rig, struct rig_clients *clients)
 {
     for (struct streams_place place = {.worker = 0}; place.worker < streams_workers(rig->streams);)
-        assert_int_equal(
-            streams_walk_clients(rig->streams, &place, clients ? add_client : skip_client, clients),
-            ERROR_NONE);
+        RIG_AWAIT(streams_walk_clients(rig->streams, &place, clients ? add_client : skip_client,
+                                       clients) == ERROR_NONE);
 }
 
 struct rig_clients rig_list_clients(const struct stream_rig *rig)
