@@ -42,8 +42,9 @@ static __attribute__((noinline)) void prefetch_entries(const struct vip_plan *pl
     for (; set; hash++) {
         const struct vip_plan *plan = &plans[endpoints[bitset_pop(&set)]];
         const struct balance_table table = {.size = plan->entry_count};
-        __builtin_prefetch(&plan->entries[balance_table_entry(table, *hash)]);
+        __builtin_prefetch(&plan->entries[balance_table_entry(table, *hash)], 0, 0); // read once
     }
+    __asm__ volatile(""); // gcc removes the calls of a function that only prefetches
 }
 
 // Selects for packets with PLAN_HASH, or else for those whose plan has a table.
@@ -56,7 +57,7 @@ static inline __attribute__((always_inline)) void select_by_hash(const struct ta
     hash_flows(tables, batch, set, v4, hashes);
     const struct vip_plan *plans = tables->plans;
     const uint32_t *endpoints = batch->keys->endpoints;
-    if (by_table && tables->pool_count >= POOLS_COLD)
+    if (by_table && set && tables->pool_count >= POOLS_COLD)
         prefetch_entries(plans, endpoints, set, hashes);
     for (const uint64_t *hash = hashes; set; hash++) {
         const size_t i = bitset_pop(&set);
