@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/log.h"
 #include "storage/log/compact_due_priv.h"
 #include "storage/log/isolation.h"
 
@@ -97,6 +98,7 @@ static void begin_pass(struct spool *spool, struct partition *partition, uint64_
         .keys = compaction->keys,
         .tombstone_ms = topic->options.tombstone_ms,
         .retention_ms = retention_of(topic),
+        .keeps_tombstones = partition->has_skipped,
         .to = UINT64_MAX,
         .due_ms = UINT64_MAX,
     };
@@ -152,7 +154,7 @@ static void begin_merge(struct spool *spool)
     merge->count = 0;
     merge->whole_changed = merge->changed = merge->previous.used > 0;
     merge->overflows = false;
-    merge->output_from = merge->output_size = 0;
+    merge->output_from = merge->output_size = merge->output_wanted = 0;
     merge->whole = merge->grown = (struct segment){
         .first_offset = MAX(segment_of(spool, first)->first_offset, merge->previous.next_offset)};
     merge->mark = segment_mark();
@@ -329,6 +331,24 @@ static bool put(struct spool *spool, struct span bytes, const struct batch *batc
     return true;
 }
 
+// Records that the pass leaves batches as they are, with any obsolete records in them.
+static void skip_records(struct compaction *compaction)
+{
+    struct partition *partition = compaction->partition;
+    compaction->rewrite.keeps_tombstones = true;
+    if (compaction->in_place)
+        return; // such a pass never counts as complete
+    if (!partition->has_skipped && partition->tried_offset == 0) {
+        char name[FORMAT_NAME_SIZE + 1] = "";
+        memcpy(name, partition->topic->name, partition->topic->name_size);
+        log_warning("log: compaction cannot rewrite a batch: old values and tombstones stay",
+                    LOG_STRING("topic", name), LOG_UINT("partition", partition->index),
+                    LOG_UINT("offset", compaction->offset),
+                    LOG_STRING("remedy", "produce the live keys near this offset again"));
+    }
+    partition->has_skipped = true;
+}
+
 // The merge ends before the old segment that is being copied. If that is the only one, it stays as
 // it is; and so do tombstones, because what they delete may be in there.
 static void end_early(struct spool *spool)
@@ -338,7 +358,7 @@ static void end_early(struct spool *spool)
     compaction->full = true;
     if (merge->count > 0)
         return;
-    compaction->rewrite.keeps_tombstones = true;
+    skip_records(compaction);
     merge->overflows = false;
     merge->grown = merge->whole;
     merge->changed = false;
@@ -407,7 +427,7 @@ static void overflow(struct spool *spool)
     struct compaction *compaction = &spool->compaction;
     compaction->merge.overflows = compaction->full = true;
     if (compaction->in_place ||
-        (compaction->rewrite.omits_horizons && compaction->merge.previous.used == 0))
+        (compaction->rewrite.saves_space && compaction->merge.previous.used == 0))
         end_early(spool);
 }
 
@@ -427,10 +447,11 @@ static bool copy_batch(struct spool *spool, const struct batch *batch)
     if (rewritten != REWRITTEN_SMALLER)
         bytes = batch->bytes;
     if (rewritten == REWRITTEN_UNREADABLE)
-        compaction->rewrite.keeps_tombstones = true;
+        skip_records(compaction);
     bool is_changed = rewritten == REWRITTEN_GONE || rewritten == REWRITTEN_SMALLER;
     bool repeats_records = !is_changed && (uint64_t)batch->base_offset < compaction->rewrite.from;
     bool is_ready = rewritten != REWRITTEN_LATER && bytes.size <= room;
+    merge->output_wanted = bytes.size > room ? (uint32_t)bytes.size : 0;
     bool goes_on =
         is_ready && !repeats_records && (rewritten == REWRITTEN_GONE || put(spool, bytes, batch));
     if (memory)
@@ -527,6 +548,7 @@ static void copied(struct spool_read *read, enum error error)
     }
     for (uint32_t i = 0; i < read->count; i++)
         size += COMPRESSED_SIZE_MAX(read->pieces[i].size);
+    size = MAX(size, merge->output_size + merge->output_wanted);
     merge->output = spool_reserve(spool, (uint32_t)size + DEVICE_BLOCK, &memory);
     if (!merge->output)
         return spool_read_end(read);
@@ -581,9 +603,15 @@ static bool includes_newest(const struct compaction *compaction)
     return compaction->copies_newest && compaction->merge.whole.next_offset >= compaction->end;
 }
 
+// Returns true if the records before `offset` have removed all that they make obsolete.
+static bool is_applied(const struct compaction *compaction, uint64_t offset)
+{
+    return offset <= compaction->rewrite.until && !compaction->partition->has_skipped;
+}
+
 static bool is_clean(const struct compaction *compaction)
 {
-    return compaction->merge.whole.next_offset <= compaction->rewrite.until &&
+    return is_applied(compaction, compaction->merge.whole.next_offset) &&
            !includes_newest(compaction);
 }
 
@@ -618,7 +646,7 @@ static struct entry_packed describe_merge(const struct spool *spool)
         .previous_newest_ms = previous_ms,
         .previous_used = merge->previous.used,
         .previous_mark = merge->previous.mark,
-        .previous_clean = merge->previous.next_offset <= compaction->rewrite.until,
+        .previous_clean = is_applied(compaction, merge->previous.next_offset),
         .previous_unsure = previous_ms != merge->previous.newest_ms,
     };
     if (merge->previous.used == 0 && !includes_newest(compaction))
@@ -658,9 +686,9 @@ static void repeat_merge(struct spool *spool)
 {
     struct compaction *compaction = &spool->compaction;
     struct merge *merge = &compaction->merge;
-    if (compaction->rewrite.omits_horizons)
+    if (compaction->rewrite.saves_space)
         merge->previous = (struct segment){.used = 0};
-    compaction->rewrite.omits_horizons = true;
+    compaction->rewrite.saves_space = true;
     compaction->offset =
         MAX(merge->previous.next_offset,
             from_first(compaction->partition, segment_of(spool, merge->first)->first_offset));
@@ -676,8 +704,13 @@ static void complete_pass(struct spool *spool)
     const struct rewrite *rewrite = &compaction->rewrite;
     struct partition *partition = compaction->partition;
     partition->clean_offset = rewrite->until;
-    if (rewrite->until == compaction->closed) // or the table of keys was full
+    if (rewrite->until == compaction->closed) { // or the table of keys was full
         partition->whole_offset = compaction->whole_end;
+        partition->tried_offset = partition->has_skipped ? rewrite->until : 0;
+        if (partition->has_skipped)
+            partition->clean_offset = 0;
+        partition->has_skipped = false;
+    }
     if (rewrite->expired_offset == partition->horizon_offset) {
         partition->horizon_offset = rewrite->until;
         partition->horizon_ms = rewrite->now_ms;
@@ -720,7 +753,7 @@ static void replace_some(struct spool *spool)
         return end_pass(spool); // the next pass has a segment to copy to
     if (compaction->offset >= compaction->end)
         return compaction->in_place ? postpone_pass(spool) : complete_pass(spool);
-    compaction->rewrite.omits_horizons = false;
+    compaction->rewrite.saves_space = false;
     begin_merge(spool);
 }
 

@@ -8,6 +8,11 @@
 // moves that end. One free segment therefore suffices, and a power failure loses nothing.
 //
 // A full log cannot close a segment, so it makes whole passes, which include the newest segment.
+//
+// A pass skips a batch that it cannot read, or that no longer fits when it is compressed again. A
+// deleted key would return if its value stayed there and its tombstone expired. From then on,
+// compaction therefore keeps all tombstones and marks no segment as clean, until it reaches the
+// end. The next pass learns the same keys again, also after a restart.
 #pragma once
 
 #include "storage/log/directory.h"
@@ -38,6 +43,7 @@ struct merge {
     struct index index;
     struct extent *output;             // that is being written
     uint32_t output_from, output_size; // bytes: where it goes in the segment, and what is in it
+    uint32_t output_wanted;            // bytes of a batch that has outgrown the last output, or 0
     uint8_t tail[DEVICE_BLOCK];        // what is in the last block so far
 };
 

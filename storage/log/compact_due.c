@@ -30,10 +30,16 @@ static bool may_compact(const struct partition *partition, uint64_t now_ms)
            (now_ms >= partition->retry_ms || partition->retry_ms - now_ms > COMPACTION_RETRY_MS);
 }
 
+// Skipped records alone cause no pass, because it would skip them again.
+static bool is_seen(const struct partition *partition, const struct segment *segment)
+{
+    return segment->clean || segment->next_offset <= partition->tried_offset;
+}
+
 bool compaction_has_dirty_segment(const struct spool *spool, const struct partition *partition)
 {
     return partition->segment_count >= 2 &&
-           !segment_at(spool, partition, partition->segment_count - 2)->clean;
+           !is_seen(partition, segment_at(spool, partition, partition->segment_count - 2));
 }
 
 bool compaction_is_dirty(const struct spool *spool, const struct partition *partition,
@@ -50,7 +56,7 @@ bool compaction_is_dirty(const struct spool *spool, const struct partition *part
     bool overdue = false;
     for (uint32_t i = 0; i < count; i++) {
         const struct segment *segment = segment_at(spool, partition, i);
-        if (segment->clean) {
+        if (is_seen(partition, segment)) {
             clean += segment->used / DEVICE_BLOCK;
             continue;
         }
@@ -79,7 +85,8 @@ bool compaction_needs_whole_pass(const struct spool *spool, const struct partiti
     uint64_t passed_ms = now_ms - partition->whole_ms;
     if (passed_ms < WHOLE_PAUSE_MS + partition->size / WHOLE_PAUSE_RATE)
         return partition->is_awaited && partition->whole_offset < partition->visible_offset;
-    return MIN(partition->whole_offset, partition->clean_offset) < partition->visible_offset ||
+    uint64_t seen_offset = MAX(partition->clean_offset, partition->tried_offset);
+    return MIN(partition->whole_offset, seen_offset) < partition->visible_offset ||
            now_ms >= partition->due_ms ||
            passed_ms > MAX(partition->topic->options.tombstone_ms, COMPACTION_RETRY_MS);
 }

@@ -57,6 +57,7 @@ struct partition {
     // Of partition.c, for records in memory:
     uint64_t visible_offset; // what consumers may see ends here
     uint64_t clean_offset;   // of compact.c: it got as far, perhaps within a segment
+    uint64_t tried_offset;   // of compact.c: how far it got while it skipped records, or 0
     uint64_t whole_offset;   // of compact.c: the partition's end at the last whole pass
     uint64_t whole_ms;       // of compact.c: when that pass began
     uint64_t horizon_offset; // of compact.c: the tombstones before it were applied at `horizon_ms`
@@ -71,6 +72,7 @@ struct partition {
     uint32_t spare_count;     // free segments that they need, in addition to the newest segment
     uint32_t droppable_count; // closed segments that `drops_oldest` may delete now
     bool is_awaited;          // a producer waits for its next whole pass
+    bool has_skipped;         // compaction has left obsolete records: see compact.h
     bool is_roll_due;         // the newest segment's period has ended
     uint64_t expiry_offset, expiry_ms; // no record before this offset is newer than this time
     struct extent *oldest, *newest;

@@ -117,7 +117,7 @@ static enum rewritten rewrite_records(struct spool *spool, struct rewrite *rewri
                                          : rewrite->now_ms + rewrite->tombstone_ms;
     if (contents.tombstones && due_ms >= rewrite->now_ms)
         rewrite->due_ms = MIN(rewrite->due_ms, due_ms);
-    contents.tombstones &= !rewrite->omits_horizons;
+    contents.tombstones &= !rewrite->saves_space;
     bool is_whole = split_header(rewrite, batch).last_offset_delta == batch->last_offset_delta;
     if (is_whole && contents.left_out == 0 && (!contents.tombstones || has_horizon(batch)))
         return REWRITTEN_SAME;
@@ -133,7 +133,8 @@ static enum rewritten rewrite_records(struct spool *spool, struct rewrite *rewri
     enum error error =
         copy(spool, rewrite, batch, *reader, contents.tombstones, span_of(at, size), bytes);
     // Its producer may have compressed it better than we do.
-    bool larger = !error && bytes->size > COMPRESSED_SIZE_MAX(batch->bytes.size);
+    bool larger =
+        !error && rewrite->saves_space && bytes->size > COMPRESSED_SIZE_MAX(batch->bytes.size);
     return error || larger ? REWRITTEN_UNREADABLE : REWRITTEN_SMALLER;
 }
 

@@ -5,7 +5,7 @@
 //
 // A closed segment occupies its full size however little it holds. A partition therefore rolls only
 // where that lets records go earlier, and never at the cost of filling the log.
-#include "storage/log/spool_priv.h"
+#include "storage/log/compact_due_priv.h"
 
 #define SEGMENT_MS_DEFAULT  (7ull * 24 * 3600 * 1000)
 #define ROLLS_PER_RETENTION 4u // more would barely shorten the life of a record
@@ -39,8 +39,7 @@ static bool may_roll(const struct spool *spool, const struct partition *partitio
         compaction_blocks(spool, partition))
         return false;
     // max.compaction.lag.ms gets one segment at a time, because compaction returns it.
-    if (topic_limits_lag(partition->topic) &&
-        (count == 1 || directory->segments[partition_segment(partition, count - 2)].clean))
+    if (topic_limits_lag(partition->topic) && !compaction_has_dirty_segment(spool, partition))
         return true;
     return count < SPARSE_SEGMENTS_MAX + 2 * partition->size / directory->segment_size &&
            space_allows_early_roll(spool);

@@ -20,6 +20,7 @@ names = [
   'policies',
   'produce_fetch',
   'producers',
+  'recompression',
   'requests',
   'reuse',
   'rights',
