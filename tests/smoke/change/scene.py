@@ -97,7 +97,8 @@ class Scene:
             "pools": self.peers.virtual_services()["pools"],
             "certificates": [{"name": "web", **self.certificate}],
             "backends": [backend("app", ORIGINS[0])],
-            "listeners": [{"name": "plain", "address": f":{PLAIN}", "backend": "app"},
+            "listeners": [{"name": "plain", "address": f":{PLAIN}", "backend": "app",
+                           "idle-timeout": "1h"},  # OldProcess stays idle for a whole upgrade
                           {"name": "secure", "address": f"{HOST}:{SECURE}", "backend": "app",
                            "tls": {"certificates": ["web"]}}]}
         for load in self.loads:
