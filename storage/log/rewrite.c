@@ -5,6 +5,9 @@
 
 #define GROWTH_OF_RECORD 16u // bytes: numbers may be longer than they were
 
+// The largest uncompressed batch that gets a high compression level. Producers wait meanwhile.
+#define STRONG_SIZE_MAX (4U << 20)
+
 struct contents {
     uint32_t kept, left_out;
     bool tombstones; // some of those that are kept need a delete horizon
@@ -133,6 +136,12 @@ static enum rewritten rewrite_records(struct spool *spool, struct rewrite *rewri
     enum error error =
         copy(spool, rewrite, batch, *reader, contents.tombstones, span_of(at, size), bytes);
     // Its producer may have compressed it better than we do.
+    if (!error && rewrite->saves_space && bytes->size > batch->bytes.size &&
+        raw <= STRONG_SIZE_MAX) {
+        compressor_set_strong(spool->compressor, true);
+        error = copy(spool, rewrite, batch, *reader, contents.tombstones, span_of(at, size), bytes);
+        compressor_set_strong(spool->compressor, false);
+    }
     bool larger =
         !error && rewrite->saves_space && bytes->size > COMPRESSED_SIZE_MAX(batch->bytes.size);
     return error || larger ? REWRITTEN_UNREADABLE : REWRITTEN_SMALLER;

@@ -16,7 +16,7 @@ struct rewrite {
     uint64_t tombstone_ms;   // how long one is kept
     uint64_t retention_ms;   // older batches are left out as a whole; UINT64_MAX: none
     bool keeps_tombstones;   // all of them
-    bool saves_space;        // add no delete horizon, and skip a batch that would grow much
+    bool saves_space;        // no new delete horizons, and a high level for a batch that grows
     uint64_t expired_offset; // tombstones before it have expired, if they have no horizon
     uint64_t from, to; // offsets at which a batch is split: only the part between them is written
     uint64_t due_ms;   // output: when the first of the kept tombstones expires, or UINT64_MAX

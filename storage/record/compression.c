@@ -16,11 +16,16 @@
 #define GZIP_WINDOW_BITS (15 + 16) // zlib's way to say gzip
 #define GZIP_MEMORY      8         // zlib's default: 256 KiB
 
+// The highest levels that librdkafka offers. Higher ones of zstd would block the log too long.
+#define STRONG_LEVEL_LZ4  12
+#define STRONG_LEVEL_ZSTD 12
+
 struct compressor {
     z_stream inflate, deflate;
     LZ4F_dctx *lz4;
     ZSTD_DCtx *zstd_reads;
     ZSTD_CCtx *zstd_writes;
+    bool is_strong;
 };
 
 const char *compression_name(enum compression compression)
@@ -60,6 +65,11 @@ void compressor_destroy(struct compressor *compressor)
     free(compressor);
 }
 
+void compressor_set_strong(struct compressor *compressor, bool is_strong)
+{
+    compressor->is_strong = is_strong;
+}
+
 static enum error gzip_decompress(struct compressor *compressor, struct span in, uint8_t *out,
                                   size_t out_size, size_t *size)
 {
@@ -83,6 +93,8 @@ static enum error gzip_compress(struct compressor *compressor, struct span in, u
 {
     z_stream *stream = &compressor->deflate;
     deflateReset(stream);
+    deflateParams(stream, compressor->is_strong ? Z_BEST_COMPRESSION : Z_DEFAULT_COMPRESSION,
+                  Z_DEFAULT_STRATEGY);
     stream->next_in = in.data;
     stream->avail_in = (uInt)in.size;
     stream->next_out = out;
@@ -164,7 +176,9 @@ static enum error lz4_compress(struct compressor *compressor, struct span in, ui
                                size_t *size)
 {
     // Java's clients refuse blocks that depend on those before them.
-    const LZ4F_preferences_t preferences = {.frameInfo = {.blockMode = LZ4F_blockIndependent}};
+    const LZ4F_preferences_t preferences = {.frameInfo = {.blockMode = LZ4F_blockIndependent},
+                                            .compressionLevel =
+                                                compressor->is_strong ? STRONG_LEVEL_LZ4 : 0};
     size_t written =
         LZ4F_compressFrame(out, COMPRESSED_SIZE_MAX(in.size), in.data, in.size, &preferences);
     if (LZ4F_isError(written))
@@ -188,8 +202,9 @@ static enum error zstd_decompress(struct compressor *compressor, struct span in,
 static enum error zstd_compress(struct compressor *compressor, struct span in, uint8_t *out,
                                 size_t *size)
 {
-    size_t written = ZSTD_compressCCtx(compressor->zstd_writes, out, COMPRESSED_SIZE_MAX(in.size),
-                                       in.data, in.size, ZSTD_CLEVEL_DEFAULT);
+    size_t written =
+        ZSTD_compressCCtx(compressor->zstd_writes, out, COMPRESSED_SIZE_MAX(in.size), in.data,
+                          in.size, compressor->is_strong ? STRONG_LEVEL_ZSTD : ZSTD_CLEVEL_DEFAULT);
     if (ZSTD_isError(written))
         return ERROR_NO_MEMORY;
     *size = written;

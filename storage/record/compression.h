@@ -26,6 +26,10 @@ struct compressor;
 enum error compressor_create(struct compressor **compressor); // ERROR_NO_MEMORY
 void compressor_destroy(struct compressor *compressor);       // or NULL
 
+// Chooses between each codec's default level and a high one, which is many times slower. zstd then
+// keeps tens of MiB more.
+void compressor_set_strong(struct compressor *compressor, bool is_strong);
+
 // Sizes on both sides are at most this.
 #define COMPRESSION_BYTES_MAX 0x7fffffffu
 

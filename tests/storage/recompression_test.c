@@ -23,11 +23,8 @@ static void append(struct record record)
     small_log_append(&rig, &record, 1, COMPRESSION_NONE);
 }
 
-// Each LZ4 block has two equal values. Without the record "deleted", `growth` bytes of the second
-// pair move into the first block, where they have no match.
-static void open_with_batch(uint32_t growth)
+static void open_log(void)
 {
-    static const uint8_t zeros[TWIN_SIZE];
     const struct spool_topic topic = {
         .compacted = true, .tombstone_ms = TOMBSTONE_MS, .compaction_lag_max_ms = LAG_MS};
     struct random random = random_from_seed(1);
@@ -35,6 +32,14 @@ static void open_with_batch(uint32_t growth)
         noise[i] = (uint8_t)random_below(&random, 256);
     now_ms = 1000000;
     small_log_open(&rig, 12U << 20, &topic);
+}
+
+// Each LZ4 block has two equal values. Without the record "deleted", `growth` bytes of the second
+// pair move into the first block, where they have no match.
+static void open_with_batch(uint32_t growth)
+{
+    static const uint8_t zeros[TWIN_SIZE];
+    open_log();
     struct record records[] = {
         record_of("deleted", zeros, growth),
         record_of("a", noise, (LZ4_BLOCK - growth) / 2),
@@ -91,6 +96,38 @@ static void a_batch_grows_where_its_segment_has_room(void **state)
     small_log_close(&rig);
 }
 
+static void fill_segment_and_delete(void)
+{
+    append(record_of("filler", noise, 130000));
+    append(record_of("other", noise, 1));
+    compact_later(); // rewrites the segment without padding
+    uint64_t left = segment_room(&rig.spool->directory) - small_log_partition(&rig)->size;
+    append(record_of("last", noise, left - 200));
+    compact_later();
+    append(record_of("deleted", NULL, 0));
+}
+
+static void a_full_segment_gets_the_high_level_of_its_producer(void **state)
+{
+    static const enum compression codecs[] = {COMPRESSION_GZIP, COMPRESSION_LZ4, COMPRESSION_ZSTD};
+    static uint8_t text[100000];
+    for (size_t c = 0; c < COUNT_OF(codecs); c++) {
+        open_log();
+        for (size_t i = 0; i < sizeof(text); i++) // four words of ten bytes, in random order
+            text[i] = noise[noise[i / 10] % 4 * 10UL + i % 10];
+        struct record records[] = {record_of("a", text, sizeof(text)),
+                                   record_of("deleted", noise, 1)};
+        compressor_set_strong(rig.compressor, true);
+        small_log_append(&rig, records, COUNT_OF(records), codecs[c]);
+        fill_segment_and_delete();
+        compact_later();
+        compact_later();
+        assert_int_equal(count_records("deleted"), 0);
+        assert_int_equal(count_records("a"), 1);
+        small_log_close(&rig);
+    }
+}
+
 static void append_keys(uint32_t count)
 {
     static uint32_t keys[1000];
@@ -108,11 +145,7 @@ static void append_keys(uint32_t count)
 static void delete_from_full_segment(uint32_t growth, uint32_t later_keys)
 {
     open_with_batch(growth);
-    append(record_of("filler", noise, 100000));
-    uint32_t left = directory_tail(&rig.spool->directory, small_log_partition(&rig));
-    append(record_of("last", noise, left - 100));
-    compact_later();
-    append(record_of("deleted", NULL, 0));
+    fill_segment_and_delete();
     append_keys(later_keys);
     for (uint32_t pass = 0; pass < 12; pass++) {
         compact_later();
@@ -139,6 +172,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_batch_grows_where_its_segment_has_room),
+        cmocka_unit_test(a_full_segment_gets_the_high_level_of_its_producer),
         cmocka_unit_test(a_tombstone_stays_as_long_as_its_value),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
