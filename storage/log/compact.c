@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "base/log.h"
 #include "storage/log/compact_due_priv.h"
+#include "storage/log/compact_progress_priv.h"
 #include "storage/log/isolation.h"
 
 #define KEYS_SHARE        16u        // of the log's memory: a part of so many
@@ -44,6 +44,12 @@ static void end_pass(struct spool *spool)
 static void postpone_pass(struct spool *spool)
 {
     spool->compaction.partition->retry_ms = spool->compaction.rewrite.now_ms + COMPACTION_RETRY_MS;
+    end_pass(spool);
+}
+
+static void complete_pass(struct spool *spool)
+{
+    compaction_note_pass(&spool->compaction);
     end_pass(spool);
 }
 
@@ -331,24 +337,6 @@ static bool put(struct spool *spool, struct span bytes, const struct batch *batc
     return true;
 }
 
-// Records that the pass leaves batches as they are, with any obsolete records in them.
-static void skip_records(struct compaction *compaction)
-{
-    struct partition *partition = compaction->partition;
-    compaction->rewrite.keeps_tombstones = true;
-    if (compaction->in_place)
-        return; // such a pass never counts as complete
-    if (!partition->has_skipped && partition->tried_offset == 0) {
-        char name[FORMAT_NAME_SIZE + 1] = "";
-        memcpy(name, partition->topic->name, partition->topic->name_size);
-        log_warning("log: compaction cannot rewrite a batch: old values and tombstones stay",
-                    LOG_STRING("topic", name), LOG_UINT("partition", partition->index),
-                    LOG_UINT("offset", compaction->offset),
-                    LOG_STRING("remedy", "produce the live keys near this offset again"));
-    }
-    partition->has_skipped = true;
-}
-
 // The merge ends before the old segment that is being copied. If that is the only one, it stays as
 // it is; and so do tombstones, because what they delete may be in there.
 static void end_early(struct spool *spool)
@@ -358,7 +346,7 @@ static void end_early(struct spool *spool)
     compaction->full = true;
     if (merge->count > 0)
         return;
-    skip_records(compaction);
+    compaction_note_skip(compaction);
     merge->overflows = false;
     merge->grown = merge->whole;
     merge->changed = false;
@@ -447,7 +435,7 @@ static bool copy_batch(struct spool *spool, const struct batch *batch)
     if (rewritten != REWRITTEN_SMALLER)
         bytes = batch->bytes;
     if (rewritten == REWRITTEN_UNREADABLE)
-        skip_records(compaction);
+        compaction_note_skip(compaction);
     bool is_changed = rewritten == REWRITTEN_GONE || rewritten == REWRITTEN_SMALLER;
     bool repeats_records = !is_changed && (uint64_t)batch->base_offset < compaction->rewrite.from;
     bool is_ready = rewritten != REWRITTEN_LATER && bytes.size <= room;
@@ -603,15 +591,9 @@ static bool includes_newest(const struct compaction *compaction)
     return compaction->copies_newest && compaction->merge.whole.next_offset >= compaction->end;
 }
 
-// Returns true if the records before `offset` have removed all that they make obsolete.
-static bool is_applied(const struct compaction *compaction, uint64_t offset)
-{
-    return offset <= compaction->rewrite.until && !compaction->partition->has_skipped;
-}
-
 static bool is_clean(const struct compaction *compaction)
 {
-    return is_applied(compaction, compaction->merge.whole.next_offset) &&
+    return compaction_is_applied(compaction, compaction->merge.whole.next_offset) &&
            !includes_newest(compaction);
 }
 
@@ -646,7 +628,7 @@ static struct entry_packed describe_merge(const struct spool *spool)
         .previous_newest_ms = previous_ms,
         .previous_used = merge->previous.used,
         .previous_mark = merge->previous.mark,
-        .previous_clean = is_applied(compaction, merge->previous.next_offset),
+        .previous_clean = compaction_is_applied(compaction, merge->previous.next_offset),
         .previous_unsure = previous_ms != merge->previous.newest_ms,
     };
     if (merge->previous.used == 0 && !includes_newest(compaction))
@@ -696,31 +678,6 @@ static void repeat_merge(struct spool *spool)
     if (compaction->offset >= merge->end_offset)
         return end_pass(spool); // the segment's records were deleted meanwhile
     begin_merge(spool);
-}
-
-static void complete_pass(struct spool *spool)
-{
-    const struct compaction *compaction = &spool->compaction;
-    const struct rewrite *rewrite = &compaction->rewrite;
-    struct partition *partition = compaction->partition;
-    partition->clean_offset = rewrite->until;
-    if (rewrite->until == compaction->closed) { // or the table of keys was full
-        partition->whole_offset = compaction->whole_end;
-        partition->tried_offset = partition->has_skipped ? rewrite->until : 0;
-        if (partition->has_skipped)
-            partition->clean_offset = 0;
-        partition->has_skipped = false;
-    }
-    if (rewrite->expired_offset == partition->horizon_offset) {
-        partition->horizon_offset = rewrite->until;
-        partition->horizon_ms = rewrite->now_ms;
-    }
-    partition->due_ms = UINT64_MAX;
-    if (rewrite->due_ms < UINT64_MAX && !rewrite->keeps_tombstones)
-        partition->due_ms = MIN(rewrite->due_ms, partition->horizon_ms + rewrite->tombstone_ms);
-    if (!rewrite->keeps_tombstones)
-        partition->purged_offset = MIN(compaction->end, compaction->closed);
-    end_pass(spool);
 }
 
 static void replace_some(struct spool *spool)
