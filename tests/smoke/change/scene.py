@@ -98,7 +98,7 @@ class Scene:
             "certificates": [{"name": "web", **self.certificate}],
             "backends": [backend("app", ORIGINS[0])],
             "listeners": [{"name": "plain", "address": f":{PLAIN}", "backend": "app",
-                           "idle-timeout": "1h"},  # OldProcess stays idle for a whole upgrade
+                           "limits": {"idle-timeout": "1h"}},  # OldProcess idles through upgrades
                           {"name": "secure", "address": f"{HOST}:{SECURE}", "backend": "app",
                            "tls": {"certificates": ["web"]}}]}
         for load in self.loads:
