@@ -96,6 +96,7 @@ static void begin(struct daemon *daemon, uint64_t timeout_ms)
         .report_fd = -1,
         .flows_fd = -1,
         .timeout_ms = timeout_ms,
+        .limit_name = "--timeout",
         .deadline_ns = clock_monotonic_ns() + timeout_ms * NANOSECONDS_PER_MILLISECOND,
     };
     log_info("upgrade started", LOG_STRING("program", launcher_program()));
@@ -220,6 +221,7 @@ static void release_ports(struct daemon *daemon, uint64_t now_ns)
     if (now_ns + limit_ns < upgrade->deadline_ns) {
         upgrade->deadline_ns = now_ns + limit_ns;
         upgrade->timeout_ms = limit_ns / NANOSECONDS_PER_MILLISECOND;
+        upgrade->limit_name = "the longest pause of the ports";
     }
 }
 
@@ -313,12 +315,11 @@ static void watch_successor(struct daemon *daemon, uint64_t now_ns)
         give_up(upgrade, "the data plane is stopping");
     } else if (now_ns >= upgrade->deadline_ns) {
         error_buffer why;
-        (void)snprintf(
-            why, sizeof(why),
-            "the new process was not ready within %llu ms (--timeout), and was killed%s%s",
-            (unsigned long long)upgrade->timeout_ms,
-            upgrade->releasing ? "; it was waiting for the " : "",
-            upgrade->releasing ? upgrade->releasing->resource : "");
+        (void)snprintf(why, sizeof(why),
+                       "the new process was not ready within %llu ms (%s), and was killed%s%s",
+                       (unsigned long long)upgrade->timeout_ms, upgrade->limit_name,
+                       upgrade->releasing ? "; it was waiting for the " : "",
+                       upgrade->releasing ? upgrade->releasing->resource : "");
         give_up(upgrade, why);
     } else if (upgrade->releasing) {
         poll_release(daemon, now_ns);
@@ -338,6 +339,7 @@ static void roll_back(struct daemon *daemon, uint64_t now_ns)
         upgrade->is_rollback = true;
         upgrade->successor = 0;
         upgrade->phase = UPGRADE_STARTING;
+        upgrade->limit_name = "the longest rollback";
         upgrade->timeout_ms = IPC_UPGRADE_MS_MAX; // this process has nothing else to return to
         upgrade->deadline_ns = now_ns + (upgrade->timeout_ms * NANOSECONDS_PER_MILLISECOND);
         int error = start_successor(daemon);

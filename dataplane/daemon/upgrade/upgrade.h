@@ -97,6 +97,7 @@ struct daemon_upgrade {
     const struct service *releasing; // whose resource the successor waits for, or NULL
     uint64_t releasing_ns;           // since when
     uint64_t timeout_ms, deadline_ns;
+    const char *limit_name;              // what has set that timeout, for the message; static
     char version[UPGRADE_MESSAGE_SIZE];  // of the successor
     char first_why[UPGRADE_REPORT_SIZE]; // the cause of the rollback
     char why[UPGRADE_REPORT_SIZE];       // it failed

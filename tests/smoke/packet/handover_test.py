@@ -29,6 +29,11 @@ HELD = 3  # per VIP, so that a new round-robin choice differs for some
 FORMAT_1 = pathlib.Path(__file__).resolve().parents[2] / "fuzz/corpus/plane_state/format-1"
 PROBED = vip_of("fullnat"), ECHO
 EMPTY = "starting with an empty flow table"
+HANGS_WITH_THE_PORTS = """#!/usr/bin/python3
+import json, os, signal
+state = json.loads(os.pread(int(os.environ["WEIR_UPGRADE"]), 1 << 20, 0))
+os.write(state["channel"], b"ports")
+signal.pause()"""
 
 
 def saved_now(state):
@@ -274,6 +279,18 @@ class Handover(harness.SharedLabTest):
             self.assertRegex(plane.process.said(), words)
             self.assertEqual(flows, bool(plane.ask("show", "flows", "--vip", "nat6-7")["flows"]))
             self.stop()
+
+    def test_a_new_process_hangs_with_the_ports(self):
+        plane = self.create(TAP)
+        binary = pathlib.Path(plane.socket + ".binary")
+        binary.symlink_to(os.path.abspath(plane.binary))
+        self.addCleanup(binary.unlink)
+        plane.binary = str(binary)
+        self.start()
+        binary.unlink()
+        binary.write_text(HANGS_WITH_THE_PORTS, encoding="utf-8")
+        binary.chmod(0o755)
+        self.fail_to_upgrade(self.configuration(TAP), r"ms \(the longest pause of the ports\)")
 
     def test_other_devices_need_a_restart(self):
         plane = self.create(AF_XDP)

@@ -333,7 +333,7 @@ class Upgrade(broker.BrokerTest):
             self.install_script("kill -KILL $$")
             self.assert_fails("signal 9")
             self.install_script("exec sleep 100")
-            self.assert_fails("not ready within 200 ms", "--timeout", "200ms")
+            self.assert_fails(r"not ready within 200 ms \(--timeout\)", "--timeout", "200ms")
             self.install(self.binary)
             self.upgrade()
 
