@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "storage/log/compact_due_priv.h"
+#include "storage/log/compact_merge_priv.h"
 #include "storage/log/compact_progress_priv.h"
 #include "storage/log/isolation.h"
 
@@ -23,17 +24,9 @@ static struct segment *segment_of(struct spool *spool, uint32_t number)
     return &spool->directory.segments[number];
 }
 
-static void give_back(struct spool *spool)
-{
-    struct merge *merge = &spool->compaction.merge;
-    if (merge->segment != SEGMENT_NONE)
-        directory_unreserve(&spool->directory, merge->segment);
-    merge->segment = SEGMENT_NONE;
-}
-
 static void end_pass(struct spool *spool)
 {
-    give_back(spool);
+    merge_release_segments(spool);
     compaction_fini(&spool->compaction);
     spool->compaction.partition = NULL;
     spool->compaction.copies_newest = false;
@@ -120,6 +113,7 @@ static void find_partition(struct spool *spool, uint64_t now_ms)
     for (uint32_t i = 0; i < PARTITIONS_A_CALL && !compaction->partition; i++) {
         struct partition *partition = &spool->directory.partitions[compaction->looked_at];
         compaction->looked_at = (compaction->looked_at + 1) % end;
+        compaction_note_space(spool, partition);
         if (compaction_is_dirty(spool, partition, now_ms) ||
             compaction_needs_whole_pass(spool, partition, now_ms))
             begin_pass(spool, partition, now_ms);
@@ -159,13 +153,8 @@ static void begin_merge(struct spool *spool)
     compaction->rewrite.from = merge->previous.next_offset;
     merge->count = 0;
     merge->whole_changed = merge->changed = merge->previous.used > 0;
-    merge->overflows = false;
-    merge->output_from = merge->output_size = merge->output_wanted = 0;
-    merge->whole = merge->grown = (struct segment){
-        .first_offset = MAX(segment_of(spool, first)->first_offset, merge->previous.next_offset)};
-    merge->mark = segment_mark();
-    compaction->full = false;
-    compaction->step = COMPACT_COPY;
+    merge->first_offset = MAX(segment_of(spool, first)->first_offset, merge->previous.next_offset);
+    merge_begin_segment(compaction, merge->first_offset);
 }
 
 // The keys are known up to where learning got: goes over all that is before it.
@@ -312,7 +301,7 @@ static void end_old(struct spool *spool)
         return;
     }
     begin_old(spool,
-              find_segment(spool, compaction->partition, merge->whole.first_offset) + merge->count);
+              find_segment(spool, compaction->partition, merge->first_offset) + merge->count);
 }
 
 // What is left of a batch. False: it does not fit any more.
@@ -386,8 +375,9 @@ static bool split_batch(struct spool *spool, const struct batch *batch, size_t s
     struct rewrite *rewrite = &compaction->rewrite;
     uint32_t room = segment_room(&spool->directory) - compaction->merge.grown.used;
     uint64_t from = MAX(compaction->offset, (uint64_t)batch->base_offset);
-    if (!compaction->packs || compaction->in_place || compaction->merge.count == 0 ||
-        room < DEVICE_BLOCK)
+    bool continues =
+        compaction->merge.count > 0 ? compaction->packs : rewrite->mode == REWRITE_NO_HORIZONS;
+    if (!continues || compaction->in_place || room < DEVICE_BLOCK)
         return false;
     for (uint64_t count = ((uint64_t)batch_next_offset(batch) - from) * room / size; count > 0;
          count /= 2) {
@@ -408,14 +398,14 @@ static bool split_batch(struct spool *spool, const struct batch *batch, size_t s
     return false;
 }
 
-// Ends a merge whose next batch cannot be written. If not even one old segment fits, the merge is
-// repeated without what may have made it grow: see replace_some().
+// Ends a merge whose next batch cannot be written. If not even one old segment fits, the merge
+// spills or is repeated in the next mode: see replace_some().
 static void overflow(struct spool *spool)
 {
     struct compaction *compaction = &spool->compaction;
     compaction->merge.overflows = compaction->full = true;
     if (compaction->in_place ||
-        (compaction->rewrite.saves_space && compaction->merge.previous.used == 0))
+        (compaction->rewrite.mode == REWRITE_SMALLEST && compaction->merge.previous.used == 0))
         end_early(spool);
 }
 
@@ -576,105 +566,23 @@ static void copy_some(struct spool *spool)
     read_some(spool, copied);
 }
 
-// What is in memory of the old ones has no place on the disk any more.
-static void forget_extents(struct partition *partition, uint64_t first, uint64_t next)
-{
-    for (struct extent *extent = partition->oldest, *newer; extent; extent = newer) {
-        newer = extent->newer;
-        if (extent->first_offset >= first && extent->first_offset < next)
-            partition_forget(extent);
-    }
-}
-
-static bool includes_newest(const struct compaction *compaction)
-{
-    return compaction->copies_newest && compaction->merge.whole.next_offset >= compaction->end;
-}
-
-static bool is_clean(const struct compaction *compaction)
-{
-    return compaction_is_applied(compaction, compaction->merge.whole.next_offset) &&
-           !includes_newest(compaction);
-}
-
-// Returns true if the new segment is to keep the records that follow its whole old segments.
-static bool takes_from_next(const struct compaction *compaction)
-{
-    const struct merge *merge = &compaction->merge;
-    return compaction->packs && merge->overflows && merge->whole.used > 0 &&
-           merge->grown.used > merge->whole.used;
-}
-
-// Returns an ENTRY_MERGED where that is enough.
-static struct entry_packed describe_merge(const struct spool *spool)
-{
-    const struct compaction *compaction = &spool->compaction;
-    const struct merge *merge = &compaction->merge;
-    uint64_t newest_ms = limit_time(merge->whole.newest_ms, compaction->rewrite.now_ms);
-    uint64_t previous_ms = limit_time(merge->previous.newest_ms, compaction->rewrite.now_ms);
-    struct entry_packed entry = {
-        .merged = {.entry = {.size = sizeof(entry), .type = ENTRY_PACKED},
-                   .partition = partition_number(&spool->directory, compaction->partition),
-                   .first = merge->first,
-                   .count = merge->count,
-                   .segment = merge->whole.used > 0 ? merge->segment : SEGMENT_NONE,
-                   .used = merge->whole.used,
-                   .mark = merge->mark,
-                   .newest_ms = newest_ms,
-                   .unsure = newest_ms != merge->whole.newest_ms,
-                   .clean = is_clean(compaction)},
-        .first_offset = merge->whole.first_offset,
-        .next_offset = merge->whole.next_offset,
-        .previous_newest_ms = previous_ms,
-        .previous_used = merge->previous.used,
-        .previous_mark = merge->previous.mark,
-        .previous_clean = compaction_is_applied(compaction, merge->previous.next_offset),
-        .previous_unsure = previous_ms != merge->previous.newest_ms,
-    };
-    if (merge->previous.used == 0 && !includes_newest(compaction))
-        entry.merged.entry = (struct entry){.size = sizeof(entry.merged), .type = ENTRY_MERGED};
-    return entry;
-}
-
-static void replace(struct spool *spool)
-{
-    struct compaction *compaction = &spool->compaction;
-    struct merge *merge = &compaction->merge;
-    struct partition *partition = compaction->partition;
-    const struct entry_packed entry = describe_merge(spool);
-    uint64_t before = partition->size;
-    if (includes_newest(compaction)) {
-        if (partition->open)
-            run_close(spool, partition);
-        index_forget(spool, partition);
-    }
-    forget_extents(partition, segment_of(spool, merge->first)->first_offset,
-                   merge->whole.next_offset);
-    enum error error = journal_change(spool, &entry.merged.entry, NULL, 0);
-    CHECK(!error);
-    journal_group(spool)->lasting = true; // before that the old ones are nobody else's
-    spool->figures.compacted += before - MIN(partition->size, before);
-    spool->figures.merges++;
-    if (entry.merged.segment == SEGMENT_NONE)
-        return;
-    merge->segment = SEGMENT_NONE;
-    while (!takes_from_next(compaction) &&
-           merge->index.entries[merge->index.count - 1].at >= merge->whole.used)
-        merge->index.count--;
-    index_write(spool, &merge->index);
-}
-
 static void repeat_merge(struct spool *spool)
 {
     struct compaction *compaction = &spool->compaction;
     struct merge *merge = &compaction->merge;
-    if (compaction->rewrite.saves_space)
+    bool is_full = space_available(spool, NULL) == 0;
+    if (compaction->rewrite.mode == REWRITE_SMALLEST) {
         merge->previous = (struct segment){.used = 0};
-    compaction->rewrite.saves_space = true;
+    } else if (compaction->rewrite.mode == REWRITE_PLAIN && !is_full) {
+        compaction->rewrite.mode = REWRITE_NO_HORIZONS;
+    } else {
+        compaction->rewrite.mode = REWRITE_SMALLEST;
+        merge->lacking_count = is_full ? merge->spill_count + 1 : 0;
+    }
     compaction->offset =
         MAX(merge->previous.next_offset,
             from_first(compaction->partition, segment_of(spool, merge->first)->first_offset));
-    give_back(spool);
+    merge_release_segments(spool);
     if (compaction->offset >= merge->end_offset)
         return end_pass(spool); // the segment's records were deleted meanwhile
     begin_merge(spool);
@@ -686,19 +594,20 @@ static void replace_some(struct spool *spool)
     struct merge *merge = &compaction->merge;
     if (!is_kept(spool))
         return end_pass(spool);
+    if (merge->grown.used > 0 && merge_may_spill(spool))
+        return merge_spill(spool);
     if (merge->count == 0)
         return repeat_merge(spool);
-    if (!journal_fits(spool, sizeof(struct entry_packed)))
-        return;
-    if (merge->count > 1 || merge->whole_changed || takes_from_next(compaction)) {
-        if (includes_newest(compaction) && merge->whole.used == 0)
+    if (merge->count > 1 || merge->whole_changed || merge_takes_from_next(compaction)) {
+        if (merge_includes_newest(compaction) && merge->whole.used == 0)
             return postpone_pass(spool); // corruption has taken the last batch
-        replace(spool);
+        if (!merge_commit(spool))
+            return;
     } else if (!compaction->in_place) {
-        segment_of(spool, merge->first)->clean = is_clean(compaction);
+        segment_of(spool, merge->first)->clean = merge_is_clean(compaction);
     }
-    give_back(spool);
-    if (takes_from_next(compaction)) {
+    merge_release_segments(spool);
+    if (merge_takes_from_next(compaction)) {
         merge->previous = merge->grown;
         merge->previous.mark = merge->mark;
         merge->previous.next_offset = compaction->offset;
@@ -710,7 +619,7 @@ static void replace_some(struct spool *spool)
         return end_pass(spool); // the next pass has a segment to copy to
     if (compaction->offset >= compaction->end)
         return compaction->in_place ? postpone_pass(spool) : complete_pass(spool);
-    compaction->rewrite.saves_space = false;
+    compaction->rewrite.mode = REWRITE_PLAIN;
     begin_merge(spool);
 }
 

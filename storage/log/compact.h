@@ -9,10 +9,13 @@
 //
 // A full log cannot close a segment, so it makes whole passes, which include the newest segment.
 //
-// A pass skips a batch that it cannot read, or that no longer fits when it is compressed again. A
-// deleted key would return if its value stayed there and its tombstone expired. From then on,
-// compaction therefore keeps all tombstones and marks no segment as clean, until it reaches the
-// end. The next pass learns the same keys again, also after a restart.
+// A batch can grow when it is compressed again. If one old segment then needs several new ones, the
+// merge spills: it sets each full segment aside, and its one journal entry names them all.
+//
+// A pass skips a batch that it cannot read, or that has no space to grow. A deleted key would
+// return if its value stayed there and its tombstone expired. From then on, compaction therefore
+// keeps all tombstones and marks no segment as clean, until it reaches the end. The next pass
+// learns the same keys again, also after a restart.
 #pragma once
 
 #include "storage/log/directory.h"
@@ -29,19 +32,24 @@ enum compaction_step {
     COMPACT_REPLACE, // what was copied lasts
 };
 
-// Old segments that become one.
+// Old segments that become one, after any spills.
 struct merge {
     uint32_t first, first_mark; // the oldest of them
     uint32_t count;             // of those that are copied as a whole
     uint32_t segment;           // that takes their place; SEGMENT_NONE: none is taken yet
     uint32_t mark;
+    uint64_t first_offset;       // of the first new segment
     uint64_t end_offset;         // of the old one that is being copied
     struct segment whole, grown; // the new one: with the whole ones, and with all so far
     bool changed, whole_changed; // something is left out
     bool overflows;              // the next batch did not fit
     struct segment previous; // the last new one, with the first records of this merge; or all zero
     struct index index;
-    struct extent *output;             // that is being written
+    struct spill spills[FORMAT_SPILLS_MAX];
+    struct index spill_indexes[FORMAT_SPILLS_MAX];
+    uint32_t spill_count;
+    uint32_t lacking_count; // in REWRITE_SMALLEST: segments that it wanted for spills, or 0
+    struct extent *output;  // that is being written
     uint32_t output_from, output_size; // bytes: where it goes in the segment, and what is in it
     uint32_t output_wanted;            // bytes of a batch that has outgrown the last output, or 0
     uint8_t tail[DEVICE_BLOCK];        // what is in the last block so far

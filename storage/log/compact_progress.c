@@ -1,6 +1,4 @@
 // Records in a partition what a pass of compaction has done. The log's thread.
-#include <string.h>
-
 #include "base/log.h"
 #include "storage/log/compact_progress_priv.h"
 
@@ -10,15 +8,28 @@ void compaction_note_skip(struct compaction *compaction)
     compaction->rewrite.keeps_tombstones = true;
     if (compaction->in_place)
         return; // such a pass never counts as complete
+    uint32_t lacking =
+        compaction->rewrite.mode == REWRITE_SMALLEST ? compaction->merge.lacking_count : 0;
+    if (lacking > 0 && (partition->lacking_count == 0 || lacking < partition->lacking_count))
+        partition->lacking_count = lacking;
     if (!partition->has_skipped && partition->tried_offset == 0) {
-        char name[FORMAT_NAME_SIZE + 1] = "";
-        memcpy(name, partition->topic->name, partition->topic->name_size);
+        const char *remedy =
+            lacking > 0
+                ? "free some space, or increase log.size"
+                : "run weirctl topic verify; if it finds no corruption, increase log.memory";
         log_warning("log: compaction cannot rewrite a batch: old values and tombstones stay",
-                    LOG_STRING("topic", name), LOG_UINT("partition", partition->index),
-                    LOG_UINT("offset", compaction->offset),
-                    LOG_STRING("remedy", "produce the live keys near this offset again"));
+                    LOG_STRING("topic", partition->topic->name),
+                    LOG_UINT("partition", partition->index), LOG_UINT("offset", compaction->offset),
+                    LOG_STRING("remedy", remedy));
     }
     partition->has_skipped = true;
+}
+
+void compaction_note_space(const struct spool *spool, struct partition *partition)
+{
+    if (partition->lacking_count > 0 && !partition->has_skipped &&
+        space_available(spool, NULL) >= partition->lacking_count)
+        partition->tried_offset = partition->lacking_count = 0;
 }
 
 bool compaction_is_applied(const struct compaction *compaction, uint64_t offset)

@@ -233,12 +233,13 @@ static enum error apply_partition(struct directory *directory, const struct entr
     return ERROR_NONE;
 }
 
-// A partition's circle of segments is twice as large when it is full.
-static enum error make_room(struct partition *partition)
+enum error partition_make_room(struct partition *partition, uint32_t more)
 {
-    if (partition->segment_count < partition->segment_room)
+    if (partition->segment_count + more <= partition->segment_room)
         return ERROR_NONE;
-    uint32_t room = partition->segment_room ? 2 * partition->segment_room : SEGMENTS_ROOM_FIRST;
+    uint32_t room = SEGMENTS_ROOM_FIRST;
+    while (room < partition->segment_count + more)
+        room *= 2;
     uint32_t *larger = malloc(room * sizeof(*larger));
     if (!larger)
         return ERROR_NO_MEMORY;
@@ -329,7 +330,7 @@ static enum error apply_segment(struct directory *directory, const struct entry_
         entry->first_offset > entry->next_offset || entry->next_offset > FORMAT_POSITION_MAX ||
         entry->settled > entry->used)
         return ERROR_INVALID;
-    enum error error = make_room(partition);
+    enum error error = partition_make_room(partition, 1);
     if (error)
         return error;
     if (directory->opened)
@@ -483,6 +484,69 @@ void directory_lose(struct directory *directory, uint32_t number)
     directory_recount(directory, partition);
 }
 
+static void insert_segment(struct directory *directory, uint32_t index, uint32_t number,
+                           const struct segment *segment)
+{
+    struct partition *partition = segment->partition;
+    for (uint32_t i = partition->segment_count++; i > index; i--)
+        set_segment(partition, i, partition_segment(partition, i - 1));
+    set_segment(partition, index, number);
+    directory->segments[number] = *segment;
+    partition->size += segment->used;
+}
+
+// Returns true if compaction can have written `used` bytes to this segment.
+static bool is_merge_target(const struct directory *directory, uint32_t number, uint32_t used)
+{
+    return is_usable(directory, number) && !directory->segments[number].partition &&
+           used <= directory->segment_size;
+}
+
+static uint32_t count_spills(const struct entry_packed *entry)
+{
+    return (uint32_t)((entry->merged.entry.size - sizeof(*entry)) / sizeof(struct spill));
+}
+
+static bool are_spills_valid(const struct directory *directory, const struct entry_packed *entry)
+{
+    const struct spill *spills = (const struct spill *)(entry + 1);
+    uint64_t offset =
+        MAX(entry->first_offset, directory->segments[entry->merged.first].first_offset);
+    for (uint32_t i = 0; i < count_spills(entry); offset = spills[i++].next_offset) {
+        if (i == FORMAT_SPILLS_MAX || spills[i].segment == entry->merged.segment ||
+            !is_merge_target(directory, spills[i].segment, spills[i].used) ||
+            spills[i].next_offset <= offset || spills[i].next_offset > entry->next_offset)
+            return false;
+        for (uint32_t k = 0; k < i; k++)
+            if (spills[k].segment == spills[i].segment)
+                return false;
+    }
+    return true;
+}
+
+// Inserts the spills at `index`. They take the first offsets of `merged`.
+static void insert_spills(struct directory *directory, const struct entry_packed *entry,
+                          uint32_t index, struct segment *merged)
+{
+    const struct spill *spill = (const struct spill *)(entry + 1);
+    for (uint32_t i = 0; i < count_spills(entry); i++, spill++) {
+        const struct segment segment = {
+            .partition = merged->partition,
+            .first_offset = merged->first_offset,
+            .next_offset = spill->next_offset,
+            .newest_ms = spill->newest_ms,
+            .used = spill->used,
+            .mark = spill->mark,
+            .settled = spill->used,
+            .clean = spill->clean != 0,
+            .unsure = spill->unsure != 0,
+            .merged = true,
+        };
+        insert_segment(directory, index + i, spill->segment, &segment);
+        merged->first_offset = spill->next_offset;
+    }
+}
+
 // Applies what a packed merge adds to a plain one. Returns false, without a change, if the entry
 // does not match the old segments, which begin at `index`.
 static bool apply_packing(struct directory *directory, const struct entry_packed *entry,
@@ -490,7 +554,8 @@ static bool apply_packing(struct directory *directory, const struct entry_packed
 {
     struct partition *partition = merged->partition;
     uint32_t last = partition_segment(partition, index + entry->merged.count - 1);
-    if (entry->next_offset != directory->segments[last].next_offset)
+    if (entry->next_offset != directory->segments[last].next_offset ||
+        !are_spills_valid(directory, entry))
         return false;
     if (entry->previous_used == 0)
         return true;
@@ -515,9 +580,7 @@ static enum error apply_merged(struct directory *directory, const struct entry_m
 {
     struct partition *partition = partition_of(directory, entry->partition);
     bool is_empty = entry->segment == SEGMENT_NONE;
-    if (!partition || (!is_empty && (!is_usable(directory, entry->segment) ||
-                                     directory->segments[entry->segment].partition ||
-                                     entry->used > directory->segment_size)))
+    if (!partition || (!is_empty && !is_merge_target(directory, entry->segment, entry->used)))
         return ERROR_INVALID;
     uint32_t index = place_of(partition, entry->first), left = partition->segment_count - index;
     bool is_packed = entry->entry.type == ENTRY_PACKED;
@@ -536,8 +599,15 @@ static enum error apply_merged(struct directory *directory, const struct entry_m
         .merged = true,
         .borrowed = entry->count == 1 && directory->segments[entry->first].borrowed,
     };
-    if (is_packed && !apply_packing(directory, (const struct entry_packed *)entry, index, &merged))
-        return ERROR_INVALID;
+    if (is_packed) {
+        const struct entry_packed *packed = (const struct entry_packed *)entry;
+        if (partition_make_room(partition, count_spills(packed)))
+            return ERROR_NO_MEMORY;
+        if (!apply_packing(directory, packed, index, &merged))
+            return ERROR_INVALID;
+        insert_spills(directory, packed, index, &merged);
+        index += count_spills(packed);
+    }
     for (uint32_t i = index; i < index + entry->count; i++) {
         uint32_t number = partition_segment(partition, i);
         merged.next_offset = directory->segments[number].next_offset;

@@ -12,9 +12,9 @@
 #include "storage/log/spool.h"
 
 struct topic {
-    uint32_t name_size; // bytes; 0: this number is free
-    uint32_t next;      // of those whose names fall together
-    char name[FORMAT_NAME_SIZE];
+    uint32_t name_size;              // bytes; 0: this number is free
+    uint32_t next;                   // of those whose names fall together
+    char name[FORMAT_NAME_SIZE + 1]; // ends with a zero
     struct entry_topic options;
     struct entry_settings settings; // all zero if the topic has none
     uint32_t opaque_size;           // bytes
@@ -71,6 +71,7 @@ struct partition {
     uint32_t marker_count;    // markers for which space is reserved
     uint32_t spare_count;     // free segments that they need, in addition to the newest segment
     uint32_t droppable_count; // closed segments that `drops_oldest` may delete now
+    uint32_t lacking_count;   // available segments with which compaction retries a skip, or 0
     bool is_awaited;          // a producer waits for its next whole pass
     bool has_skipped;         // compaction has left obsolete records: see compact.h
     bool is_roll_due;         // the newest segment's period has ended
@@ -145,6 +146,9 @@ void directory_set_markers(struct directory *directory, struct partition *partit
 
 // Updates `droppable_count` and `compacted_end` after a change of the segments, holds or settings.
 void directory_recount(struct directory *directory, struct partition *partition);
+
+// Makes room in the partition's array for `more` segments. ERROR_NO_MEMORY.
+enum error partition_make_room(struct partition *partition, uint32_t more);
 
 // The chain that goes on from `chain` with a batch, of which it has the header.
 uint32_t chain_add(uint32_t chain, const void *header);

@@ -18,8 +18,9 @@ enum error records_open(struct spool *spool, const struct batch *batch,
     if (batch_compression(batch) == COMPRESSION_NONE)
         return record_reader_init(reader, batch, NULL, NULL, 0);
     enum error error = spool->compressor ? ERROR_NONE : compressor_create(&spool->compressor);
-    for (size *= ROOM_TIMES; !error && size <= largest_region(spool); size *= ROOM_TIMES) {
+    while (!error && size < largest_region(spool)) {
         uint8_t *memory;
+        size = MIN(size * ROOM_TIMES, largest_region(spool));
         *room = spool_reserve(spool, (uint32_t)size, &memory);
         if (!*room)
             return ERROR_FULL;

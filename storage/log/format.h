@@ -147,11 +147,23 @@ struct entry_merged {
 // but can read its result from a snapshot.
 struct entry_packed {
     struct entry_merged merged;
-    uint64_t first_offset, next_offset; // of the new segment
+    uint64_t first_offset, next_offset; // of the new segments
     uint64_t previous_newest_ms;
     uint32_t previous_used; // bytes; 0: the previous segment stays as it is
     uint32_t previous_mark;
     uint32_t previous_clean, previous_unsure;
+    // Up to FORMAT_SPILLS_MAX of `struct spill` follow.
+};
+
+#define FORMAT_SPILLS_MAX 15U
+
+// A further new segment of a merge whose records have grown. Spills precede `merged.segment`.
+struct spill {
+    uint64_t next_offset, newest_ms;
+    uint32_t segment;
+    uint32_t used; // bytes
+    uint32_t mark;
+    uint16_t clean, unsure;
 };
 
 // A batch that lies in its partition's newest segment, or will: it follows, or it was written there

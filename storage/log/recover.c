@@ -152,9 +152,7 @@ static enum error read_snapshot(struct recovery *recovery, const struct superblo
 static void report_cut(struct spool *spool, const struct entry_batch *entry)
 {
     const struct partition *partition = &spool->directory.partitions[entry->partition];
-    char name[FORMAT_NAME_SIZE + 1] = "";
-    if (partition->topic)
-        memcpy(name, partition->topic->name, partition->topic->name_size);
+    const char *name = partition->topic ? partition->topic->name : "";
     spool->figures.unfinished += entry->size;
     log_warning("log: partition truncated at an incomplete batch: a torn write, or corruption of "
                 "the last write before a crash",

@@ -102,9 +102,18 @@ static enum error copy(struct spool *spool, const struct rewrite *rewrite,
             error = batch_builder_append(&builder, &record);
     if (!error && COMPRESSED_SIZE_MAX(builder.size) > memory.size - builder.size)
         error = ERROR_FULL;
-    return error ? error
-                 : batch_builder_finish(&builder, batch_compression(batch), spool->compressor,
-                                        at + builder.size, bytes);
+    enum compression codec = batch_compression(batch);
+    if (!error)
+        error = batch_builder_finish(&builder, codec, spool->compressor, at + builder.size, bytes);
+    if (error || rewrite->mode != REWRITE_SMALLEST || bytes->size <= batch->bytes.size)
+        return error;
+    // Its producer may have compressed it better than we do. Snappy has no levels.
+    if (builder.size <= STRONG_SIZE_MAX && codec != COMPRESSION_SNAPPY) {
+        compressor_set_strong(spool->compressor, true);
+        error = batch_builder_finish(&builder, codec, spool->compressor, at + builder.size, bytes);
+        compressor_set_strong(spool->compressor, false);
+    }
+    return bytes->size > COMPRESSED_SIZE_MAX(batch->bytes.size) ? ERROR_TOO_LARGE : error;
 }
 
 static enum rewritten rewrite_records(struct spool *spool, struct rewrite *rewrite,
@@ -120,7 +129,7 @@ static enum rewritten rewrite_records(struct spool *spool, struct rewrite *rewri
                                          : rewrite->now_ms + rewrite->tombstone_ms;
     if (contents.tombstones && due_ms >= rewrite->now_ms)
         rewrite->due_ms = MIN(rewrite->due_ms, due_ms);
-    contents.tombstones &= !rewrite->saves_space;
+    contents.tombstones &= rewrite->mode == REWRITE_PLAIN;
     bool is_whole = split_header(rewrite, batch).last_offset_delta == batch->last_offset_delta;
     if (is_whole && contents.left_out == 0 && (!contents.tombstones || has_horizon(batch)))
         return REWRITTEN_SAME;
@@ -135,16 +144,7 @@ static enum rewritten rewrite_records(struct spool *spool, struct rewrite *rewri
         return REWRITTEN_LATER;
     enum error error =
         copy(spool, rewrite, batch, *reader, contents.tombstones, span_of(at, size), bytes);
-    // Its producer may have compressed it better than we do.
-    if (!error && rewrite->saves_space && bytes->size > batch->bytes.size &&
-        raw <= STRONG_SIZE_MAX) {
-        compressor_set_strong(spool->compressor, true);
-        error = copy(spool, rewrite, batch, *reader, contents.tombstones, span_of(at, size), bytes);
-        compressor_set_strong(spool->compressor, false);
-    }
-    bool larger =
-        !error && rewrite->saves_space && bytes->size > COMPRESSED_SIZE_MAX(batch->bytes.size);
-    return error || larger ? REWRITTEN_UNREADABLE : REWRITTEN_SMALLER;
+    return error ? REWRITTEN_UNREADABLE : REWRITTEN_SMALLER;
 }
 
 enum rewritten batch_rewrite(struct spool *spool, struct rewrite *rewrite,

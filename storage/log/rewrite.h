@@ -8,15 +8,21 @@
 struct extent;
 struct spool;
 
+enum rewrite_mode {
+    REWRITE_PLAIN,
+    REWRITE_NO_HORIZONS, // a batch gets no new delete horizon, so only compression can make it grow
+    REWRITE_SMALLEST,    // also, a batch that grows gets a high compression level
+};
+
 // What is left out: records whose key is there again, and tombstones that were kept long enough.
 struct rewrite {
     const struct keys *keys;
+    enum rewrite_mode mode;
     uint64_t until;          // an offset: tombstones behind it stay
     uint64_t now_ms;         // since 1970
     uint64_t tombstone_ms;   // how long one is kept
     uint64_t retention_ms;   // older batches are left out as a whole; UINT64_MAX: none
     bool keeps_tombstones;   // all of them
-    bool saves_space;        // no new delete horizons, and a high level for a batch that grows
     uint64_t expired_offset; // tombstones before it have expired, if they have no horizon
     uint64_t from, to; // offsets at which a batch is split: only the part between them is written
     uint64_t due_ms;   // output: when the first of the kept tombstones expires, or UINT64_MAX

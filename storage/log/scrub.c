@@ -1,7 +1,5 @@
 #include "storage/log/scrub.h"
 
-#include <string.h>
-
 #include "base/log.h"
 #include "storage/log/spool_priv.h"
 
@@ -23,13 +21,11 @@ static void tell(struct scan *scan, const struct rot *rot)
     struct spool *spool = spool_of(scan, scrub.disk.scan);
     const struct partition *partition =
         spool->directory.segments[spool->scrub.disk.segment].partition;
-    char name[FORMAT_NAME_SIZE + 1] = {0};
     if (was_told(&spool->scrub, rot->at))
         return;
-    memcpy(name, partition->topic->name, partition->topic->name_size);
     spool->figures.scrub_rotten += rot->size;
     log_error("log: corrupt records found on the disk: restore them from another copy",
-              LOG_STRING("topic", name), LOG_UINT("partition", partition->index),
+              LOG_STRING("topic", partition->topic->name), LOG_UINT("partition", partition->index),
               LOG_UINT("first_offset", rot->first_offset),
               LOG_UINT("next_offset", rot->next_offset), LOG_UINT("bytes", rot->size));
 }

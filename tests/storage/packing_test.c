@@ -1,5 +1,6 @@
 // A simulation of scattered deletes in a log that is full of live keys, with power failures during
-// compaction. Every tombstone must be accepted, and the space must come back.
+// compaction. Every tombstone must be accepted, and the space must come back. A second simulation
+// deletes from batches that then outgrow their segments.
 //
 //   SEEDS=5000 tests packing   more seeds
 //   SEED=17 tests packing      one seed again
@@ -17,6 +18,11 @@
 #define VALUE_SIZE     600U
 #define BATCH_MAX      130U // records: nearly half of a segment
 
+#define TWINS      4U // equal values that fill one LZ4 block, with their keys
+#define TWIN_SIZE  16072U
+#define BLOCKS_MAX 14U // of a batch: nearly a segment after compression
+#define RAW_SIZE   (1U << 20)
+
 #define EXPECT(condition) expect(condition, #condition)
 
 struct model {
@@ -28,10 +34,13 @@ static struct {
     struct small_log log;
     struct random random;
     struct model partitions[PARTITIONS_MAX];
-    uint8_t noise[KEYS_MAX * 8 + VALUE_SIZE];
+    uint8_t noise[TWIN_SIZE * 8];
+    bool has_twins;
     uint32_t count;
     uint64_t seed, now_ms;
 } run;
+
+static uint8_t raw[RAW_SIZE], compressed[COMPRESSED_SIZE_MAX(RAW_SIZE)];
 
 static void expect(bool holds, const char *condition)
 {
@@ -53,7 +62,7 @@ static struct partition *partition_at(uint32_t index)
 static void compact_some(uint32_t steps)
 {
     struct disk *disk = run.log.disk;
-    disk->left = below(100) == 0 ? below(20) : UINT64_MAX;
+    disk->left = below(run.has_twins ? 6 : 100) == 0 ? below(20) : UINT64_MAX;
     for (; steps > 0 && !disk->cut; steps--) {
         spool_compact(run.log.spool, ++run.now_ms, 150000);
         spool_submit(run.log.spool);
@@ -65,8 +74,11 @@ static void compact_some(uint32_t steps)
     disk->left = UINT64_MAX;
 }
 
+// After a deletion, each later LZ4 block of twins has two different values: the batch doubles.
 static struct span value_of(uint32_t key)
 {
+    if (run.has_twins)
+        return span_of(run.noise + (size_t)(key / TWINS % 8) * TWIN_SIZE, TWIN_SIZE);
     return span_of(run.noise + key * 8UL, VALUE_SIZE);
 }
 
@@ -76,7 +88,7 @@ static bool produce(uint32_t index, const uint32_t *keys, uint32_t count, bool d
     const struct batch header = batch_new(1);
     struct batch_builder builder;
     struct span bytes;
-    batch_builder_init(&builder, &header, run.log.memory, SMALL_LOG_BATCH);
+    batch_builder_init(&builder, &header, raw, RAW_SIZE);
     for (uint32_t i = 0; i < count; i++) {
         const uint32_t key[KEY_SIZE / 4] = {keys[i]};
         const struct record record = {.offset = i,
@@ -85,8 +97,9 @@ static bool produce(uint32_t index, const uint32_t *keys, uint32_t count, bool d
                                       .value = deletes ? span_of(NULL, 0) : value_of(keys[i])};
         EXPECT(!batch_builder_append(&builder, &record));
     }
-    EXPECT(!batch_builder_finish(&builder, below(10) ? COMPRESSION_NONE : COMPRESSION_LZ4,
-                                 run.log.compressor, run.log.packed, &bytes));
+    EXPECT(!batch_builder_finish(&builder,
+                                 !run.has_twins && below(10) ? COMPRESSION_NONE : COMPRESSION_LZ4,
+                                 run.log.compressor, compressed, &bytes));
     struct spool_append append = {.done = small_log_appended};
     enum error error;
     for (uint32_t i = 0; (error = small_log_start_append(&run.log, partition_at(index), bytes,
@@ -129,8 +142,7 @@ static uint32_t check_batch(const struct model *model, const struct batch *batch
     struct record_reader reader;
     struct record record;
     uint32_t key, count = 0;
-    EXPECT(
-        !record_reader_init(&reader, batch, run.log.compressor, run.log.memory, SMALL_LOG_BATCH));
+    EXPECT(!record_reader_init(&reader, batch, run.log.compressor, raw, RAW_SIZE));
     while (!record_next(&reader, &record)) {
         memcpy(&key, record.key.data, sizeof(key));
         EXPECT(!record.value.data ||
@@ -165,26 +177,28 @@ static void check_partition(uint32_t index, bool is_compacted)
     EXPECT(count == run.partitions[index].keys);
 }
 
-// Another topic takes every segment that becomes free.
-static void fill_up(void)
+static uint64_t read_clock(void)
 {
-    struct partition *other = spool_partition(run.log.spool, span_of_string("other"), 0);
-    for (small_log_settle(&run.log); space_takeable(run.log.spool, NULL) > 0;
-         small_log_settle(&run.log))
-        partition_roll(run.log.spool, other);
+    return run.now_ms;
 }
 
-static void simulate(uint64_t seed)
+static void open_log(uint64_t seed, uint32_t partitions_max, struct spool_topic options)
 {
-    const struct spool_topic options = {.compacted = true, .tombstone_ms = 86400000};
+    options.compacted = true;
+    options.tombstone_ms = 86400000;
     memset(&run, 0, sizeof(run));
     run.random = random_from_seed(run.seed = seed);
     for (size_t i = 0; i < sizeof(run.noise); i++)
         run.noise[i] = (uint8_t)below(256);
-    run.count = 1 + below(PARTITIONS_MAX);
+    run.count = 1 + below(partitions_max);
     small_log_open(&run.log, 8U << 20, &options);
     run.log.disk->device.commit = below(2) ? DEVICE_FLUSHES : DEVICE_FORCES_UNIT_ACCESS;
     EXPECT(!small_log_put_topic(&run.log, "t", run.count, options));
+}
+
+static void simulate(uint64_t seed)
+{
+    open_log(seed, PARTITIONS_MAX, (struct spool_topic){.name.size = 0});
     EXPECT(!small_log_put_topic(&run.log, "other", 1, small_log_forever));
     uint32_t keys = 0, size = 10 + below(BATCH_MAX - 9);
     for (uint32_t i = 0; add_keys(i % run.count, size); i++)
@@ -196,11 +210,11 @@ static void simulate(uint64_t seed)
         size = 1 + below(BATCH_MAX);
         delete_keys(below(run.count), size);
         compact_some(below(20));
-        fill_up();
+        small_log_fill_up(&run.log);
         if (below(20) == 0)
             check_partition(below(run.count), false);
     }
-    for (uint32_t i = 0; i < 400; i++, fill_up())
+    for (uint32_t i = 0; i < 400; i++, small_log_fill_up(&run.log))
         spool_compact(run.log.spool, run.now_ms += 100, SPOOL_COMPACT_STEP);
     small_log_restart(&run.log, true);
     for (uint32_t i = 0; i < run.count; i++) {
@@ -218,8 +232,68 @@ static void a_full_log_accepts_scattered_tombstones(void **state)
         simulate(seeds_first() + i);
 }
 
+static void pass_time(uint32_t rounds)
+{
+    for (; rounds > 0; rounds--) {
+        spool_retain(run.log.spool, run.now_ms += 100);
+        small_log_settle(&run.log);
+        spool_compact(run.log.spool, run.now_ms, SPOOL_COMPACT_STEP);
+        if (below(2))
+            small_log_fill_up(&run.log);
+        small_log_settle(&run.log);
+    }
+}
+
+// The log has space, or is full of droppable segments, or stays full until after the last record.
+static void simulate_growth(uint64_t seed)
+{
+    open_log(seed, 1, (struct spool_topic){.compaction_lag_max_ms = 1000});
+    run.has_twins = true;
+    run.log.memory_size = 32U << 20;
+    run.log.now_ms = read_clock;
+    small_log_restart(&run.log, false);
+    for (uint32_t keys = 50 + below(100); run.partitions[0].keys < keys;)
+        EXPECT(add_keys(0, TWINS * (1 + below(BLOCKS_MAX))));
+    struct spool_topic other = small_log_forever;
+    other.drops_oldest = seed % 3 == 1;
+    bool is_full = seed % 3 == 2;
+    if (is_full || other.drops_oldest)
+        EXPECT(!small_log_put_topic(&run.log, "other", 1, other));
+    for (uint32_t round = 0; round < 3; round++) {
+        delete_keys(0, 1 + below(8));
+        for (uint32_t i = 0; i < 8; i++) {
+            pass_time(below(4));
+            compact_some(below(8));
+            small_log_settle(&run.log);
+        }
+        check_partition(0, false);
+    }
+    if (is_full) {
+        pass_time(200);
+        small_log_delete_topic(&run.log, span_of_string("other"));
+    }
+    pass_time(400);
+    uint32_t free_count = run.log.spool->directory.free_count;
+    EXPECT(!run.log.spool->compaction.partition);
+    check_partition(0, true);
+    small_log_restart(&run.log, false);
+    EXPECT(run.log.spool->directory.free_count == free_count);
+    check_partition(0, true);
+    EXPECT(small_log_verify(&run.log)->rot_count == 0);
+    small_log_close(&run.log);
+}
+
+static void deleted_values_leave_batches_that_grow(void **state)
+{
+    for (uint64_t i = 0; i < seeds_count(30); i++)
+        simulate_growth(seeds_first() + i);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_full_log_accepts_scattered_tombstones)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_full_log_accepts_scattered_tombstones),
+        cmocka_unit_test(deleted_values_leave_batches_that_grow),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,21 +1,26 @@
 // Compaction of a batch that compresses worse without its deleted record.
+#include <string.h>
+
 #include "storage/log/spool_priv.h"
+#include "storage/record/batch_builder.h"
 #include "tests/storage/small_log.h"
 #include "tests/test.h"
 
 #define LZ4_BLOCK    65536U
 #define TWIN_SIZE    30000U
+#define FAR_SIZE     2300000U // more than the window of zstd's default level
 #define TOMBSTONE_MS 5000U
 #define LAG_MS       2000U
 
 static struct small_log rig;
-static uint8_t noise[2 * LZ4_BLOCK];
+static uint8_t noise[2 * LZ4_BLOCK], raw[5 * FAR_SIZE];
 static uint64_t now_ms;
 
 static struct record record_of(const char *key, const uint8_t *value, size_t size)
 {
-    return (struct record){
-        .timestamp_ms = (int64_t)now_ms, .key = span_of_string(key), .value = span_of(value, size)};
+    return (struct record){.timestamp_ms = (int64_t)now_ms,
+                           .key = key ? span_of_string(key) : span_of(NULL, 0),
+                           .value = span_of(value, size)};
 }
 
 static void append(struct record record)
@@ -36,32 +41,38 @@ static void open_log(void)
 
 // Each LZ4 block has two equal values. Without the record "deleted", `growth` bytes of the second
 // pair move into the first block, where they have no match.
-static void open_with_batch(uint32_t growth)
+static void append_twins(uint32_t growth)
 {
     static const uint8_t zeros[TWIN_SIZE];
-    open_log();
     struct record records[] = {
         record_of("deleted", zeros, growth),
-        record_of("a", noise, (LZ4_BLOCK - growth) / 2),
-        record_of("b", noise, (LZ4_BLOCK - growth) / 2),
-        record_of("c", noise + LZ4_BLOCK, TWIN_SIZE),
-        record_of("d", noise + LZ4_BLOCK, TWIN_SIZE),
+        record_of(NULL, noise, (LZ4_BLOCK - growth) / 2),
+        record_of(NULL, noise, (LZ4_BLOCK - growth) / 2),
+        record_of(NULL, noise + LZ4_BLOCK, TWIN_SIZE),
+        record_of(NULL, noise + LZ4_BLOCK, TWIN_SIZE),
     };
     small_log_append(&rig, records, COUNT_OF(records), COMPRESSION_LZ4);
+}
+
+static void open_with_batch(uint32_t growth)
+{
+    open_log();
+    append_twins(growth);
 }
 
 // Closes the newest segment, and compacts when tombstones have expired. Compaction must then rest.
 static void compact_later(void)
 {
-    append(record_of("other", noise, 1));
+    if (space_available(rig.spool, NULL) > 0)
+        append(record_of("other", noise, 1));
     now_ms += TOMBSTONE_MS + 1;
     spool_retain(rig.spool, now_ms);
     small_log_settle(&rig);
-    for (uint32_t i = 0; i < 400; i++, small_log_settle(&rig))
+    for (uint32_t i = 0; i < 400; i++, small_log_fill_up(&rig))
         assert_true(!spool_compact(rig.spool, now_ms, 60000) || i < 300);
 }
 
-// Returns the number of values and tombstones of a key.
+// Returns the number of values and tombstones of a key. "" counts the records without a key.
 static uint32_t count_records(const char *key)
 {
     uint32_t count = 0;
@@ -74,8 +85,7 @@ static uint32_t count_records(const char *key)
         assert_true(read.count > 0);
         struct cursor cursor = cursor_of(read.pieces[0]);
         assert_int_equal(batch_read(&cursor, &batch), BATCH_OK);
-        assert_false(
-            record_reader_init(&reader, &batch, rig.compressor, rig.memory, SMALL_LOG_BATCH));
+        assert_false(record_reader_init(&reader, &batch, rig.compressor, raw, sizeof(raw)));
         while (!record_next(&reader, &record))
             count += span_equal(record.key, span_of_string(key));
         offset = (uint64_t)batch_next_offset(&batch);
@@ -92,7 +102,7 @@ static void a_batch_grows_where_its_segment_has_room(void **state)
     compact_later();
     assert_true(small_log_partition(&rig)->size > COMPRESSED_SIZE_MAX(before));
     assert_int_equal(count_records("deleted"), 1);
-    assert_int_equal(count_records("d"), 1);
+    assert_int_equal(count_records(""), 4);
     small_log_close(&rig);
 }
 
@@ -107,7 +117,138 @@ static void fill_segment_and_delete(void)
     append(record_of("deleted", NULL, 0));
 }
 
-static void a_full_segment_gets_the_high_level_of_its_producer(void **state)
+static void keep_log_full(void)
+{
+    append(record_of("other", noise, 1)); // the last batch always stays
+    assert_false(small_log_put_topic(&rig, "other", 1, small_log_forever));
+    small_log_fill_up(&rig);
+}
+
+// Three segments grow by an eighth. Their values have no keys, so they all stay.
+static void full_segments_spill_and_are_packed(void **state)
+{
+    open_log();
+    for (uint32_t i = 0; i < 3; i++) {
+        append_twins(TWIN_SIZE);
+        append(record_of(NULL, noise, 120000));
+        append(record_of(NULL, noise, 76000));
+    }
+    append(record_of("deleted", NULL, 0));
+    assert_int_equal(small_log_partition(&rig)->segment_count, 3);
+    compact_later();
+    small_log_restart(&rig, true);
+    assert_int_equal(small_log_partition(&rig)->segment_count, 4 + 1); // the newest is empty
+    assert_int_equal(count_records("deleted"), 1);
+    assert_int_equal(count_records(""), 3 * 6);
+    small_log_close(&rig);
+}
+
+// Appends a batch that needs four segments at the default level. Only one more can be taken.
+static void open_with_far_matches(bool drops_oldest)
+{
+    static uint8_t value[FAR_SIZE], compressed[COMPRESSED_SIZE_MAX(sizeof(raw))];
+    struct spool_topic other = small_log_forever;
+    struct batch_builder builder;
+    struct span bytes;
+    open_log();
+    rig.memory_size = 192U << 20;
+    small_log_restart(&rig, false);
+    memcpy(value, noise, sizeof(noise));
+    const struct batch header = batch_new((int64_t)now_ms);
+    batch_builder_init(&builder, &header, raw, sizeof(raw));
+    for (int64_t i = 0; i < 5; i++) {
+        struct record record = record_of(i ? NULL : "deleted", value, i ? FAR_SIZE : 1);
+        record.offset = i;
+        assert_false(batch_builder_append(&builder, &record));
+    }
+    compressor_set_strong(rig.compressor, true);
+    assert_false(
+        batch_builder_finish(&builder, COMPRESSION_ZSTD, rig.compressor, compressed, &bytes));
+    small_log_append_batch(&rig, bytes);
+    append(record_of("deleted", NULL, 0));
+    partition_roll(rig.spool, small_log_partition(&rig));
+    other.drops_oldest = drops_oldest;
+    assert_false(small_log_put_topic(&rig, "ballast", 1, other));
+    for (; space_takeable(rig.spool, NULL) > 1; small_log_settle(&rig))
+        partition_roll(rig.spool, spool_partition(rig.spool, span_of_string("ballast"), 0));
+}
+
+static void spills_take_no_reserved_segment(void **state)
+{
+    for (uint32_t drops_oldest = 0; drops_oldest < 2; drops_oldest++) {
+        open_with_far_matches(drops_oldest);
+        uint32_t free_count = space_free(rig.spool);
+        for (uint32_t i = 0; i < 100; i++, small_log_settle(&rig))
+            spool_compact(rig.spool, now_ms, 60000);
+        // The merge waits for retention with its one spill, or has given it back.
+        assert_int_equal(space_free(rig.spool), free_count - drops_oldest);
+        assert_int_equal(count_records("deleted"), 2);
+        if (!drops_oldest)
+            small_log_delete_topic(&rig, span_of_string("ballast"));
+        for (uint32_t i = 0; i < 100; i++, small_log_settle(&rig)) {
+            spool_retain(rig.spool, now_ms);
+            spool_compact(rig.spool, now_ms, 60000);
+        }
+        small_log_restart(&rig, true);
+        assert_int_equal(small_log_partition(&rig)->segment_count, 4 + 1);
+        assert_int_equal(count_records("deleted"), 1);
+        assert_int_equal(count_records(""), 4);
+        small_log_close(&rig);
+    }
+}
+
+static void a_contradictory_spill_changes_nothing(void **state)
+{
+    open_with_batch(TWIN_SIZE);
+    struct directory *directory = &rig.spool->directory;
+    const struct partition *partition = small_log_partition(&rig);
+    uint32_t old = partition_segment(partition, 0);
+    const struct spill rows[] = {
+        {.segment = old, .next_offset = 2},
+        {.segment = 10, .next_offset = 2},
+        {.segment = 11, .next_offset = 2},
+        {.segment = directory->segment_count, .next_offset = 2},
+        {.segment = 12, .next_offset = 1},
+        {.segment = 12, .next_offset = 6},
+        {.segment = 12, .next_offset = 2, .used = SMALL_LOG_SEGMENT + 1},
+        {.segment = 12, .next_offset = 2}, // valid
+    };
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        const struct {
+            struct entry_packed packed;
+            struct spill spills[2];
+        } entry = {
+            .packed = {.merged = {.entry = {.size = sizeof(entry), .type = ENTRY_PACKED},
+                                  .partition = partition_number(directory, partition),
+                                  .first = old,
+                                  .count = 1,
+                                  .segment = 10},
+                       .next_offset = 5},
+            .spills = {{.segment = 11, .next_offset = 1}, rows[i]},
+        };
+        bool is_valid = i + 1 == COUNT_OF(rows);
+        assert_int_equal(directory_apply(directory, &entry.packed.merged.entry, 0),
+                         is_valid ? ERROR_NONE : ERROR_INVALID);
+        assert_int_equal(partition->segment_count, is_valid ? 3 : 1);
+    }
+    small_log_close(&rig);
+}
+
+// The first guess of its decompressed size is above the limit, but the real size is not.
+static void a_large_incompressible_batch_is_rewritten(void **state)
+{
+    open_log();
+    struct record records[] = {record_of("deleted", noise, 1),
+                               record_of("a", noise, SMALL_LOG_BATCH - 90)};
+    small_log_append(&rig, records, COUNT_OF(records), COMPRESSION_LZ4);
+    assert_true(4 * small_log_partition(&rig)->size > largest_region(rig.spool));
+    append(record_of("deleted", NULL, 0));
+    compact_later();
+    assert_int_equal(count_records("deleted"), 1);
+    small_log_close(&rig);
+}
+
+static void a_full_log_gets_the_high_level_of_its_producer(void **state)
 {
     static const enum compression codecs[] = {COMPRESSION_GZIP, COMPRESSION_LZ4, COMPRESSION_ZSTD};
     static uint8_t text[100000];
@@ -120,6 +261,7 @@ static void a_full_segment_gets_the_high_level_of_its_producer(void **state)
         compressor_set_strong(rig.compressor, true);
         small_log_append(&rig, records, COUNT_OF(records), codecs[c]);
         fill_segment_and_delete();
+        keep_log_full();
         compact_later();
         compact_later();
         assert_int_equal(count_records("deleted"), 0);
@@ -147,17 +289,18 @@ static void delete_from_full_segment(uint32_t growth, uint32_t later_keys)
     open_with_batch(growth);
     fill_segment_and_delete();
     append_keys(later_keys);
+    keep_log_full();
     for (uint32_t pass = 0; pass < 12; pass++) {
         compact_later();
         assert_int_equal(count_records("deleted"), 2);
         if (pass % 5 == 4)
             small_log_restart(&rig, true);
     }
-    append(record_of("filler", NULL, 0));
+    small_log_delete_topic(&rig, span_of_string("other"));
     compact_later();
     compact_later();
-    assert_int_equal(count_records("deleted") + count_records("filler"), 0);
-    assert_int_equal(count_records("d"), 1);
+    assert_int_equal(count_records("deleted"), 0);
+    assert_int_equal(count_records(""), 4);
     small_log_close(&rig);
 }
 
@@ -172,7 +315,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_batch_grows_where_its_segment_has_room),
-        cmocka_unit_test(a_full_segment_gets_the_high_level_of_its_producer),
+        cmocka_unit_test(full_segments_spill_and_are_packed),
+        cmocka_unit_test(spills_take_no_reserved_segment),
+        cmocka_unit_test(a_contradictory_spill_changes_nothing),
+        cmocka_unit_test(a_large_incompressible_batch_is_rewritten),
+        cmocka_unit_test(a_full_log_gets_the_high_level_of_its_producer),
         cmocka_unit_test(a_tombstone_stays_as_long_as_its_value),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

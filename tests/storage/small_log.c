@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "storage/log/spool_priv.h"
 #include "storage/record/batch_builder.h"
 #include "tests/test.h"
 
@@ -102,6 +103,14 @@ void small_log_delete_topic(struct small_log *log, struct span name)
     struct spool_waiter waiter = {.done = small_log_changed};
     assert_int_equal(spool_delete_topic(log->spool, name, &waiter), ERROR_NONE);
     small_log_settle(log);
+}
+
+void small_log_fill_up(struct small_log *log)
+{
+    struct partition *other = spool_partition(log->spool, span_of_string("other"), 0);
+    for (small_log_settle(log); other && space_takeable(log->spool, NULL) > 0;
+         small_log_settle(log))
+        partition_roll(log->spool, other);
 }
 
 struct span small_log_batch(struct small_log *log, struct record record,

@@ -45,6 +45,9 @@ enum error small_log_put_topic(struct small_log *log, const char *name, uint32_t
                                struct spool_topic options);
 void small_log_delete_topic(struct small_log *log, struct span name);
 
+// Lets the topic "other", if there is one, take every segment that producers may have.
+void small_log_fill_up(struct small_log *log);
+
 // Returns a batch of one record, valid until the next batch is built.
 struct span small_log_batch(struct small_log *log, struct record record,
                             enum compression compression);

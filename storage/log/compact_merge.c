@@ -1,0 +1,150 @@
+// The new segments of a merge, and the journal entry that puts them in the place of the old ones.
+// The log's thread.
+#include "storage/log/compact_merge_priv.h"
+#include "storage/log/compact_progress_priv.h"
+
+void merge_release_segments(struct spool *spool)
+{
+    struct merge *merge = &spool->compaction.merge;
+    while (merge->spill_count > 0)
+        directory_unreserve(&spool->directory, merge->spills[--merge->spill_count].segment);
+    if (merge->segment != SEGMENT_NONE)
+        directory_unreserve(&spool->directory, merge->segment);
+    merge->segment = SEGMENT_NONE;
+}
+
+void merge_begin_segment(struct compaction *compaction, uint64_t first_offset)
+{
+    struct merge *merge = &compaction->merge;
+    merge->overflows = false;
+    merge->output_from = merge->output_size = merge->output_wanted = 0;
+    merge->whole = merge->grown = (struct segment){.first_offset = first_offset};
+    merge->mark = segment_mark();
+    compaction->full = false;
+    compaction->step = COMPACT_COPY;
+}
+
+bool merge_may_spill(const struct spool *spool)
+{
+    const struct compaction *compaction = &spool->compaction;
+    return compaction->rewrite.mode == REWRITE_NO_HORIZONS && compaction->merge.count == 0 &&
+           compaction->merge.spill_count < FORMAT_SPILLS_MAX &&
+           compaction->partition != offsets_partition(spool) && space_available(spool, NULL) > 0;
+}
+
+void merge_spill(struct spool *spool)
+{
+    struct compaction *compaction = &spool->compaction;
+    struct merge *merge = &compaction->merge;
+    if (space_takeable(spool, NULL) == 0)
+        return;
+    uint64_t newest_ms = limit_time(merge->grown.newest_ms, compaction->rewrite.now_ms);
+    merge->spill_indexes[merge->spill_count] = merge->index;
+    merge->spills[merge->spill_count++] = (struct spill){
+        .next_offset = compaction->offset,
+        .newest_ms = newest_ms,
+        .segment = merge->segment,
+        .used = merge->grown.used,
+        .mark = merge->mark,
+        .clean = compaction_is_applied(compaction, compaction->offset),
+        .unsure = newest_ms != merge->grown.newest_ms,
+    };
+    merge->segment = SEGMENT_NONE;
+    merge->changed = true;
+    compaction->packs = true; // or each full segment that grows a little would become two
+    merge_begin_segment(compaction, compaction->offset);
+}
+
+// Drops the cached records of the old segments.
+static void forget_extents(struct partition *partition, uint64_t first, uint64_t next)
+{
+    for (struct extent *extent = partition->oldest, *newer; extent; extent = newer) {
+        newer = extent->newer;
+        if (extent->first_offset >= first && extent->first_offset < next)
+            partition_forget(extent);
+    }
+}
+
+bool merge_includes_newest(const struct compaction *compaction)
+{
+    return compaction->copies_newest && compaction->merge.whole.next_offset >= compaction->end;
+}
+
+bool merge_is_clean(const struct compaction *compaction)
+{
+    return compaction_is_applied(compaction, compaction->merge.whole.next_offset) &&
+           !merge_includes_newest(compaction);
+}
+
+bool merge_takes_from_next(const struct compaction *compaction)
+{
+    const struct merge *merge = &compaction->merge;
+    return compaction->packs && merge->overflows && merge->whole.used > 0 &&
+           merge->grown.used > merge->whole.used;
+}
+
+// Returns an ENTRY_MERGED where that is enough.
+static struct entry_packed describe_merge(const struct spool *spool)
+{
+    const struct compaction *compaction = &spool->compaction;
+    const struct merge *merge = &compaction->merge;
+    uint64_t newest_ms = limit_time(merge->whole.newest_ms, compaction->rewrite.now_ms);
+    uint64_t previous_ms = limit_time(merge->previous.newest_ms, compaction->rewrite.now_ms);
+    struct entry_packed entry = {
+        .merged = {.entry = {.size = sizeof(entry), .type = ENTRY_PACKED},
+                   .partition = partition_number(&spool->directory, compaction->partition),
+                   .first = merge->first,
+                   .count = merge->count,
+                   .segment = merge->whole.used > 0 ? merge->segment : SEGMENT_NONE,
+                   .used = merge->whole.used,
+                   .mark = merge->mark,
+                   .newest_ms = newest_ms,
+                   .unsure = newest_ms != merge->whole.newest_ms,
+                   .clean = merge_is_clean(compaction)},
+        .first_offset = merge->first_offset,
+        .next_offset = merge->whole.next_offset,
+        .previous_newest_ms = previous_ms,
+        .previous_used = merge->previous.used,
+        .previous_mark = merge->previous.mark,
+        .previous_clean = compaction_is_applied(compaction, merge->previous.next_offset),
+        .previous_unsure = previous_ms != merge->previous.newest_ms,
+    };
+    if (merge->previous.used == 0 && merge->spill_count == 0 && !merge_includes_newest(compaction))
+        entry.merged.entry = (struct entry){.size = sizeof(entry.merged), .type = ENTRY_MERGED};
+    return entry;
+}
+
+bool merge_commit(struct spool *spool)
+{
+    struct compaction *compaction = &spool->compaction;
+    struct merge *merge = &compaction->merge;
+    struct partition *partition = compaction->partition;
+    const struct entry_packed entry = describe_merge(spool);
+    uint64_t before = partition->size;
+    uint32_t spills_size = merge->spill_count * (uint32_t)sizeof(struct spill);
+    if (!journal_fits(spool, sizeof(entry) + spills_size) ||
+        partition_make_room(partition, merge->spill_count))
+        return false;
+    if (merge_includes_newest(compaction)) {
+        if (partition->open)
+            run_close(spool, partition);
+        index_forget(spool, partition);
+    }
+    forget_extents(partition, spool->directory.segments[merge->first].first_offset,
+                   merge->whole.next_offset);
+    enum error error = journal_change(spool, &entry.merged.entry, merge->spills, spills_size);
+    CHECK(!error);
+    journal_group(spool)->lasting = true; // the old segments are reused only after that
+    spool->figures.compacted += before - MIN(partition->size, before);
+    spool->figures.merges++;
+    while (merge->spill_count > 0)
+        index_write(spool, &merge->spill_indexes[--merge->spill_count]);
+    if (entry.merged.segment == SEGMENT_NONE)
+        return true;
+    merge->segment = SEGMENT_NONE;
+    while (!merge_takes_from_next(compaction) &&
+           merge->index.entries[merge->index.count - 1].at >= merge->whole.used)
+        merge->index.count--;
+    index_write(spool, &merge->index);
+    return true;
+}
