@@ -281,13 +281,20 @@ static ssize_t read_report(struct daemon_upgrade *upgrade)
     return tail - upgrade->why + MAX(got, 0);
 }
 
+// Like read_report(), but without the last newlines, and 0 after an error.
+static ssize_t read_trimmed_report(struct daemon_upgrade *upgrade)
+{
+    ssize_t size = read_report(upgrade);
+    while (size > 0 && upgrade->why[size - 1] == '\n')
+        size--;
+    return MAX(size, 0);
+}
+
 // Explains an exit with what the successor has reported, or else with its status.
 static void explain_exit(struct daemon_upgrade *upgrade, int status)
 {
     int code = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
-    ssize_t size = read_report(upgrade);
-    while (size > 0 && upgrade->why[size - 1] == '\n')
-        size--;
+    ssize_t size = read_trimmed_report(upgrade);
     if (size > 0)
         upgrade->why[size] = '\0';
     else if (code > 128)
@@ -297,6 +304,20 @@ static void explain_exit(struct daemon_upgrade *upgrade, int status)
     else
         (void)snprintf(upgrade->why, sizeof(upgrade->why), "the new process exited with status %d",
                        code);
+}
+
+// The successor may have failed already, and be waiting for clients or peers before it exits.
+static void time_out(struct daemon_upgrade *upgrade)
+{
+    char why[UPGRADE_REPORT_SIZE];
+    ssize_t size = read_trimmed_report(upgrade);
+    (void)snprintf(why, sizeof(why),
+                   "the new process was not ready within %llu ms (%s), and was killed%s%s%s%.*s",
+                   (unsigned long long)upgrade->timeout_ms, upgrade->limit_name,
+                   upgrade->releasing ? "; it was waiting for the " : "",
+                   upgrade->releasing ? upgrade->releasing->resource : "",
+                   size > 0 ? "; it had reported: " : "", (int)size, upgrade->why);
+    give_up(upgrade, why);
 }
 
 static void watch_successor(struct daemon *daemon, uint64_t now_ns)
@@ -314,13 +335,7 @@ static void watch_successor(struct daemon *daemon, uint64_t now_ns)
     } else if (daemon->announce.stopping) {
         give_up(upgrade, "the data plane is stopping");
     } else if (now_ns >= upgrade->deadline_ns) {
-        error_buffer why;
-        (void)snprintf(why, sizeof(why),
-                       "the new process was not ready within %llu ms (%s), and was killed%s%s",
-                       (unsigned long long)upgrade->timeout_ms, upgrade->limit_name,
-                       upgrade->releasing ? "; it was waiting for the " : "",
-                       upgrade->releasing ? upgrade->releasing->resource : "");
-        give_up(upgrade, why);
+        time_out(upgrade);
     } else if (upgrade->releasing) {
         poll_release(daemon, now_ns);
     } else {

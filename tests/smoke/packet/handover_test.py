@@ -32,6 +32,7 @@ EMPTY = "starting with an empty flow table"
 HANGS_WITH_THE_PORTS = """#!/usr/bin/python3
 import json, os, signal
 state = json.loads(os.pread(int(os.environ["WEIR_UPGRADE"]), 1 << 20, 0))
+os.write(2, b"bad mtu")
 os.write(state["channel"], b"ports")
 signal.pause()"""
 
@@ -290,7 +291,8 @@ class Handover(harness.SharedLabTest):
         binary.unlink()
         binary.write_text(HANGS_WITH_THE_PORTS, encoding="utf-8")
         binary.chmod(0o755)
-        self.fail_to_upgrade(self.configuration(TAP), r"ms \(the longest pause of the ports\)")
+        self.fail_to_upgrade(self.configuration(TAP),
+                             r"ms \(the longest pause of the ports\).*reported: bad mtu")
 
     def test_other_devices_need_a_restart(self):
         plane = self.create(AF_XDP)
