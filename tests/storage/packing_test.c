@@ -13,8 +13,8 @@
 #include "tests/test.h"
 
 #define PARTITIONS_MAX 6U
-#define KEYS_MAX       8192U // of a partition
-#define KEY_SIZE       300U  // the tombstones exceed the reserve
+#define KEYS_MAX       12288U // of a partition
+#define KEY_SIZE       300U   // the tombstones exceed the reserve
 #define VALUE_SIZE     600U
 #define BATCH_MAX      130U // records: nearly half of a segment
 
