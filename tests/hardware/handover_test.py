@@ -87,7 +87,10 @@ class IgbHandover(HandoverTests, HardwareTest):
             output = self.guest.run(f"""
                 weirctl upgrade &
                 until new=$(pgrep --newest weir-dataplane) && [ $new != {before} ] &&
-                    ls -l /proc/$new/fd | grep -q vfio-device; do sleep 0.1; done
+                    ls -l /proc/$new/fd | grep -q vfio-device; do
+                    kill -0 $! || exit 1
+                    sleep 0.1
+                done
                 kill -KILL $new
                 wait""").output
         self.assertRegex(output, "(?s)upgrade failed.*keeps serving")
