@@ -37,12 +37,12 @@ def measure(rig: Rig, value: str) -> Result:
     functions, parts = read_profile(path), collections.Counter[str]()
     for samples, part, _ in functions:
         parts[part] += samples
-    hottest = [(samples, name) for samples, part, name in functions if part == PARTS[1]][:2]
+    hottest = [(samples, name) for samples, part, name in functions if part == PARTS[1]]
     if not hottest:
         raise LabError("perf recorded no sample in Weir's own code")
+    samples, name = hottest[0]
     return Result({**{part: request_us * parts[part] / parts.total() for part in PARTS},
-                   "hottest in Weir": ", ".join(f"{name} {samples / parts.total():.1%}"
-                                                for samples, name in hottest)})
+                   "hottest in Weir": name, "its share (%)": 100 * samples / parts.total()})
 
 
 EXERCISE = Exercise(
