@@ -353,6 +353,9 @@ static void a_client_may_take_little_but_not_nothing(void **state)
                 ;
         }
         rig_outlast_ms(&rig, 2000);
+        // TCP's last few ACKs ignore the rig's clock, and each can restart the timeout.
+        for (int acks = 0; cases[i].port && acks < 5 && !rig_is_readable(server, 0); acks++)
+            rig_outlast_ms(&rig, 700);
         rig_hear_end(server);
         close(client);
         rig_close(&rig);
