@@ -59,6 +59,8 @@ struct connection_user {
     void (*finished)(struct connection *connection);
     // Optional. `has_left` has been set.
     void (*left)(struct connection *connection);
+    // Optional, in place of `left`. The peer's FIN or reset has arrived, however soon it came.
+    void (*peer_closed)(struct connection *connection, bool is_reset);
     // All that was given has been sent, and the connection is not `blocked`.
     void (*sent)(struct connection *connection);
     // It carries nothing any more: what is left is to close it.
@@ -157,7 +159,8 @@ static inline void connection_receive(struct connection *connection, bool wanted
 }
 
 // Call this when reading stops. While the user does not receive, `has_left` is then set if the peer
-// resets the connection or gives up, even behind unread bytes. Only for sockets and TLS.
+// resets the connection or gives up, even behind unread bytes. A user with `peer_closed` gets that
+// call instead. Only for sockets and TLS.
 void connection_watch(struct connection *connection);
 
 // Returns true if the connection may be either end of a splice. Only plain sockets can.

@@ -27,12 +27,15 @@ static void closed(struct ring_operation *operation, int32_t result, uint32_t fl
         return;
     }
     struct connection *top = tls_above(&self->base);
-    if (!top->user || top->receives ||
-        !(result & POLLERR || has_given_up(self, top != &self->base)))
+    if (!top->user || top->receives)
         return;
-    top->has_left = true;
-    if (top->user->left)
-        top->user->left(top);
+    if (top->user->peer_closed) {
+        top->user->peer_closed(top, result & POLLERR);
+    } else if (result & POLLERR || has_given_up(self, top != &self->base)) {
+        top->has_left = true;
+        if (top->user->left)
+            top->user->left(top);
+    }
 }
 
 void connection_watch(struct connection *connection)

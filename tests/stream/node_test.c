@@ -496,11 +496,42 @@ static void a_request_displaces_one_from_another_queue(void **state)
 // The kernel's clock tells a close from a half-close, so this waits in real time.
 static void a_client_that_closes_leaves_the_queue(void **state)
 {
-    protocol = *state;
     configure(ONE "total-connections: 1");
     int holder, server, client = queue_behind(&holder, &server, UPLOAD);
     rig_say(client, "xx");
     usleep(CONNECTION_HALF_CLOSE_NS / 1000 * 5 / 4);
+    close(client);
+    RIG_AWAIT(queued() == 0);
+    close(holder);
+    close(server);
+}
+
+// The pause is longer than that after which an HTTP client counts as gone.
+static void a_queued_sender_that_closes_keeps_its_data(void **state)
+{
+    protocol = "tcp";
+    configure(ONE "total-connections: 1");
+    int holder, server, client = queue_behind(&holder, &server, "line");
+    usleep(CONNECTION_HALF_CLOSE_NS / 1000 * 5 / 4);
+    close(client);
+    rig_outlast_ms(&rig, 1000);
+    assert_int_equal(queued(), 1);
+    close(holder);
+    close(server);
+    server = rig_accept(&rig, NULL);
+    rig_hear(server, "line");
+    rig_hear_end(server);
+    close(server);
+}
+
+static void a_queued_connection_leaves_at_a_reset_or_as_configured(void **state)
+{
+    protocol = "tcp";
+    const bool resets = strlen(*state) == 0;
+    configure(resets ? ONE "total-connections: 1" : *state);
+    int holder, server, client = queue_behind(&holder, &server, "line");
+    setsockopt(client, SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = resets},
+               sizeof(struct linger));
     close(client);
     RIG_AWAIT(queued() == 0);
     close(holder);
@@ -702,8 +733,11 @@ int main(void)
         TEST(sticky_clients_get_the_whole_limit_of_a_cold_server, ""),
         TEST(a_raised_limit_does_not_apply_to_a_removed_server, ""),
         TEST(a_request_displaces_one_from_another_queue, ""),
-        TEST(a_client_that_closes_leaves_the_queue, "http"),
-        TEST(a_client_that_closes_leaves_the_queue, "tcp"),
+        TEST(a_client_that_closes_leaves_the_queue, ""),
+        TEST(a_queued_sender_that_closes_keeps_its_data, ""),
+        TEST(a_queued_connection_leaves_at_a_reset_or_as_configured, ""),
+        TEST(a_queued_connection_leaves_at_a_reset_or_as_configured,
+             ONE "total-connections: 1, abort-on-close: on"),
         TEST(a_client_that_half_closes_stays_in_the_queue, "http"),
         TEST(a_client_that_half_closes_stays_in_the_queue, "tcp"),
         TEST(a_tunnel_learns_of_a_close_before_the_upgrade, ""),

@@ -493,7 +493,7 @@ struct config_backend {
     uint32_t connections_max;     // requests and tunnels, per server and worker; 0: unlimited
     uint32_t total_requests;      // like `requests_max`, but for all workers together
     uint32_t total_connections;   // like `connections_max`, but for all workers together
-    enum config_switch abort_on_close; // end a request whose client has sent FIN
+    enum config_override abort_on_close; // end a request whose client has sent FIN
     uint64_t slow_start_ns;            //
     uint64_t response_ns;              // from a request's last byte to its response's head
     uint64_t grpc_idle_ns;             // replaces `response_ns` for gRPC calls

@@ -495,11 +495,12 @@ static const struct schema_field backend_fields[] = {
     {.key = "abort-on-close",
      .type = SCHEMA_WORD,
      AT(config_backend, abort_on_close),
-     .words = schema_words_switch,
-     .initial = "on",
-     .help = "Ends a request, or a queued TCP connection, when its client closes the connection. "
-             "`off` suits clients that half-close the connection and then wait for a slow "
-             "response."},
+     .words = (const char *const[]){"auto", "off", "on", NULL},
+     .absent = "`auto`",
+     .help = "`auto` ends a request when its client closes the connection, and a queued TCP "
+             "connection when its client resets it. `on` also ends the latter at a FIN, and "
+             "discards its data. `off` suits clients that half-close the connection and then wait "
+             "for a slow response."},
     {.key = "total-requests",
      .type = SCHEMA_COUNT,
      AT(config_backend, total_requests),

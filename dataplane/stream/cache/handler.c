@@ -665,7 +665,7 @@ static enum exchange_half_close half_close(struct exchange *exchange)
         return handler_forward.half_close(exchange);
     const struct config_backend *backend =
         &exchange->stream.env->config->backends[exchange->backend];
-    return backend->abort_on_close == CONFIG_OFF ? HALF_CLOSE_IGNORED : HALF_CLOSE_TOLERATED;
+    return backend->abort_on_close == CONFIG_OVERRIDE_OFF ? HALF_CLOSE_IGNORED : HALF_CLOSE_TOLERATED;
 }
 
 static void response_headers(struct exchange *exchange, const struct http_message *response,

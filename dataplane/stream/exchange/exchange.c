@@ -349,7 +349,7 @@ enum exchange_half_close exchange_half_close(struct exchange *exchange)
     // A filter has paused the request.
     exchange->upstream.origin_closed = true;
     const struct config_backend *backends = exchange->stream.env->config->backends;
-    return exchange->stream.proxied && backends[exchange->backend].abort_on_close != CONFIG_OFF
+    return exchange->stream.proxied && backends[exchange->backend].abort_on_close != CONFIG_OVERRIDE_OFF
                ? HALF_CLOSE_ABORTS
                : HALF_CLOSE_IGNORED;
 }

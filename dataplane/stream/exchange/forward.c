@@ -261,7 +261,7 @@ static enum exchange_half_close half_close(struct exchange *exchange)
 {
     struct upstream *upstream = &exchange->upstream;
     upstream->origin_closed = true;
-    if (exchange->stream.backend->config->abort_on_close == CONFIG_OFF)
+    if (exchange->stream.backend->config->abort_on_close == CONFIG_OVERRIDE_OFF)
         return HALF_CLOSE_IGNORED;
     bool awaits_retry = !upstream->codec && upstream->dispatch.attempt.runs > 0;
     return upstream->dispatch.queued || awaits_retry ? HALF_CLOSE_ABORTS : HALF_CLOSE_TOLERATED;

@@ -22,6 +22,7 @@ struct tunnel {
     uint64_t opened_ns;
     uint64_t began_ns, connected_ns; // the tunnel; the connection to its server
     uint8_t refusal;                 // enum refusal, if no server was found
+    bool has_closed, was_reset;      // the client, while it had no server
     const char *rate_limit;          // that refused it, or in a dry run would have
     struct rate_limit_held held;
     struct claim claim;
@@ -204,15 +205,28 @@ static void client_goes_on(struct connection *client)
 {
 }
 
-static void client_left(struct connection *client)
+// A client that has sent its data and a FIN believes that the data will arrive, so it stays in the
+// queue by default. Returns true if the tunnel has ended.
+static bool leave_queue_if_closed(struct tunnel *tunnel)
 {
-    const struct dispatch *dispatch = &((struct tunnel *)client->context)->dispatch;
-    if (!dispatch->attempt.server && dispatch->backend->config->abort_on_close == CONFIG_ON)
-        client_failed(client, CONNECTION_RESET);
+    enum config_override aborts = tunnel->dispatch.backend->config->abort_on_close;
+    if (!tunnel->has_closed || tunnel->dispatch.attempt.server || aborts == CONFIG_OVERRIDE_OFF ||
+        !(tunnel->was_reset || aborts == CONFIG_OVERRIDE_ON))
+        return false;
+    client_failed(tunnel->client, CONNECTION_RESET);
+    return true;
+}
+
+static void client_closed(struct connection *client, bool is_reset)
+{
+    struct tunnel *tunnel = client->context;
+    tunnel->has_closed = true;
+    tunnel->was_reset = is_reset;
+    leave_queue_if_closed(tunnel);
 }
 
 static const struct connection_user client_user = {
-    .left = client_left,
+    .peer_closed = client_closed,
     .connected = client_goes_on,
     .sent = client_goes_on,
     .failed = client_failed,
@@ -284,11 +298,9 @@ static void reset(struct dispatch *dispatch)
 
 static void watch_client(struct dispatch *dispatch)
 {
-    struct connection *client = tunnel_of(dispatch)->client;
-    if (client->has_left) // while a server was being tried
-        client_left(client);
-    else
-        connection_watch(client);
+    struct tunnel *tunnel = tunnel_of(dispatch);
+    if (!leave_queue_if_closed(tunnel)) // it may have closed while a server was being tried
+        connection_watch(tunnel->client);
 }
 
 static const struct dispatch_ops tunnel_ops = {

@@ -286,7 +286,7 @@ static struct retry_facts facts_of(const struct upstream *upstream, enum outcome
         .kept = !upstream->replay.lost,
         .answered = upstream->responding,
         .client_closed = upstream->origin_closed &&
-                         upstream->dispatch.backend->config->abort_on_close == CONFIG_ON,
+                         upstream->dispatch.backend->config->abort_on_close != CONFIG_OVERRIDE_OFF,
     };
 }
 
