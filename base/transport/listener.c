@@ -37,7 +37,8 @@ struct listener {
     bool accepts; // `accepting` is the kernel's
     bool again;   // and goes on by itself
     bool cancelled;
-    bool stopped; // by transport_stop_accepting()
+    bool stopped; // by transport_stop_accepting() or listener_retire()
+    bool owns_fd;
     bool closed;
 };
 
@@ -64,8 +65,18 @@ static bool is_nearly_full(const struct transport *transport)
     return transport->connections.used + BURST_MAX >= transport->connections.capacity / 4 * 3;
 }
 
+static void close_own_socket(struct listener *listener)
+{
+    if (!listener->owns_fd)
+        return;
+    close(listener->fd);
+    listener->fd = -1;
+    listener->owns_fd = false;
+}
+
 static void unlink_listener(struct listener *listener)
 {
+    close_own_socket(listener);
     LINK_FIND_AND_REMOVE(listener, &listener->transport->listeners);
     free(listener);
 }
@@ -158,9 +169,10 @@ static void empty_queue(struct listener *listener)
     for (uint32_t i = 0; i < BURST_MAX && !transport_is_full(listener->transport); i++) {
         int fd = accept4(listener->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd < 0)
-            return;
+            break;
         take(listener, fd);
     }
+    close_own_socket(listener);
 }
 
 static void accepted(struct ring_operation *operation, int32_t result, uint32_t flags)
@@ -238,6 +250,15 @@ bool transport_stop_accepting(struct transport *transport)
         has_stopped &= !listener->accepts;
     }
     return has_stopped;
+}
+
+void listener_retire(struct listener *listener)
+{
+    listener->stopped = listener->owns_fd = true;
+    if (listener->accepts)
+        stop_accepting(listener);
+    else
+        empty_queue(listener);
 }
 
 void listener_close(struct listener *listener)

@@ -451,7 +451,15 @@ void transport_doubt(struct connection *connection, uint32_t silence_ms)
 struct transport_address transport_local_address(struct connection *connection)
 {
     struct transport_address address = {.size = sizeof(address.socket)};
-    if (getsockname(socket_of(connection)->fd, &address.socket.any, &address.size) < 0)
+    if (getsockname(socket_below(connection)->fd, &address.socket.any, &address.size) < 0)
+        return (struct transport_address){.size = 0};
+    return address;
+}
+
+struct transport_address transport_peer_address(struct connection *connection)
+{
+    struct transport_address address = {.size = sizeof(address.socket)};
+    if (getpeername(socket_below(connection)->fd, &address.socket.any, &address.size) < 0)
         return (struct transport_address){.size = 0};
     return address;
 }

@@ -127,6 +127,10 @@ void tls_leave_logging_to_user(struct connection *connection);
 // or if the connection is not encrypted.
 const char *tls_handshake_fault(const struct connection *connection);
 
+// Returns true if the listener of `context` would admit the client of a complete handshake, with
+// its version, its cipher and its certificate. It may verify that certificate again.
+bool tls_still_admits(const struct tls_context *context, struct connection *connection);
+
 bool tls_has_client_certificate(const struct connection *connection);
 
 // What the client's certificate says it is (RFC 4514), terminated; false: it has shown none.

@@ -11,8 +11,9 @@ struct tls_connection {
     struct connection *below;           // NULL: given up, and memory may go
     struct tls_session_cache *sessions; // one reference, or NULL
     SSL *ssl;
-    struct piece encrypted; // received, not yet read
-    struct piece written;   // not yet sent
+    uint64_t verified_scope; // see tls_clients.c
+    struct piece encrypted;  // received, not yet read
+    struct piece written;    // not yet sent
     struct transport_task task;
     struct handshake_step step;
     struct piece queue[CONNECTION_PIECES]; // plain, to be written

@@ -6,8 +6,6 @@
 
 #include "base/transport/tls_priv.h"
 
-#define SUBJECT_SIZE 4096U
-
 struct tls_context *tls_context_acquire(struct tls_context *context)
 {
     intern_acquire(&context->entry);
@@ -80,43 +78,4 @@ size_t tls_sign(const struct tls_context *context, uint32_t index, const char *d
         return size;
     ERR_clear_error();
     return 0;
-}
-
-// Applies what OpenSSL applies in a handshake of its own.
-static bool is_trusted(const struct tls_context *context, STACK_OF(X509) * chain)
-{
-    X509_STORE_CTX *check = X509_STORE_CTX_new();
-    bool good =
-        check &&
-        X509_STORE_CTX_init(check, context->trust->store, sk_X509_value(chain, 0), chain) == 1 &&
-        X509_STORE_CTX_set_default(check, "ssl_client") == 1;
-    if (good)
-        X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(check),
-                                         SSL_CTX_get_security_level(context->ctx));
-    if (good && SSL_CTX_get_verify_depth(context->ctx) > 0)
-        X509_STORE_CTX_set_depth(check, SSL_CTX_get_verify_depth(context->ctx));
-    good = good && X509_verify_cert(check) == 1;
-    X509_STORE_CTX_free(check);
-    return good;
-}
-
-char *tls_verify_client(const struct tls_context *context, const struct span *chain, uint32_t count)
-{
-    CHECK(context->trust && count > 0);
-    STACK_OF(X509) *parsed = sk_X509_new_reserve(NULL, (int)count);
-    bool good = parsed;
-    for (uint32_t i = 0; good && i < count; i++) {
-        const uint8_t *der = chain[i].data;
-        X509 *link = d2i_X509(NULL, &der, (long)chain[i].size);
-        good = link && sk_X509_push(parsed, link) > 0;
-    }
-    char *subject = NULL;
-    if (good && is_trusted(context, parsed)) {
-        char text[SUBJECT_SIZE] = "";
-        tls_format_subject(sk_X509_value(parsed, 0), text, sizeof(text));
-        subject = strdup(text);
-    }
-    sk_X509_pop_free(parsed, X509_free);
-    ERR_clear_error();
-    return subject;
 }

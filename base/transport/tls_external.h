@@ -35,10 +35,22 @@ uint8_t *tls_chain_der(const struct tls_context *context, uint32_t index, uint32
 size_t tls_sign(const struct tls_context *context, uint32_t index, const char *digest,
                 struct span input, uint8_t signature[static TLS_SIGNATURE_MAX]);
 
-// Verifies a client's chain, which is in DER and starts with the leaf. Returns its subject (RFC
-// 4514) for free(), or NULL if the listener does not accept it.
-char *tls_verify_client(const struct tls_context *context, const struct span *chain,
-                        uint32_t count);
+// A client whose certificate has been verified. One thread uses it.
+struct tls_client;
+
+// Verifies a client's chain, which is in DER and starts with the leaf. Returns NULL if the listener
+// does not accept it.
+struct tls_client *tls_verify_client(const struct tls_context *context, const struct span *chain,
+                                     uint32_t count);
+// Returns the subject (RFC 4514), which the client owns, or NULL for NULL.
+const char *tls_client_name(const struct tls_client *client);
+void tls_client_destroy(struct tls_client *client); // NULL is allowed
+
+// Works as tls_still_admits() does, for a TLS 1.3 handshake under `original`. `suite` is OpenSSL's
+// name of the cipher suite. `client` is NULL without a certificate.
+bool tls_still_admits_external(const struct tls_context *context,
+                               const struct tls_context *original, const char *suite,
+                               struct tls_client *client);
 
 // Derives a key for session tickets. It changes with the keys of OpenSSL's tickets.
 void tls_tickets_derive(uint8_t key[static TLS_EXTERNAL_TICKETS_SIZE]);

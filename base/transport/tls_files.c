@@ -359,12 +359,11 @@ static bool add_authority(struct tls_trust *trust, X509 *authority)
 
 static const char *parse_trust(const struct pem *pem, struct tls_trust *trust)
 {
-    STACK_OF(X509) *found = sk_X509_new_null();
+    STACK_OF(X509) *found = trust->authorities = sk_X509_new_null();
     trust->subjects = sk_X509_NAME_new_null();
     const char *reason = found && trust->subjects ? parse_certificates(pem, found) : NO_MEMORY;
     for (int i = 0; !reason && i < sk_X509_num(found); i++)
         reason = add_authority(trust, sk_X509_value(found, i)) ? NULL : tls_error_reason();
-    sk_X509_pop_free(found, X509_free);
     return reason;
 }
 
@@ -399,10 +398,9 @@ static const char *parse_crls(const struct pem *pem, X509_STORE *store, STACK_OF
 static const char *add_crls(const struct pem *pem, struct tls_trust *trust)
 {
     // A session from before a revocation must not resume.
-    uint8_t digest[SHA256_DIGEST_LENGTH];
-    SHA256(pem->bytes, pem->size, digest);
-    for (size_t i = 0; i < sizeof(digest); i++)
-        trust->fingerprint[i] ^= digest[i];
+    SHA256(pem->bytes, pem->size, trust->crl_digest);
+    for (size_t i = 0; i < sizeof(trust->crl_digest); i++)
+        trust->fingerprint[i] ^= trust->crl_digest[i];
     X509_STORE_set_flags(trust->store, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
     return parse_crls(pem, trust->store, NULL, &(bool){false});
 }
@@ -410,6 +408,7 @@ static const char *add_crls(const struct pem *pem, struct tls_trust *trust)
 static void trust_destroy(struct tls_trust *trust)
 {
     X509_STORE_free(trust->store);
+    sk_X509_pop_free(trust->authorities, X509_free);
     sk_X509_NAME_pop_free(trust->subjects, X509_NAME_free);
     free(trust);
 }

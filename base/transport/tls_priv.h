@@ -26,7 +26,9 @@ struct tls_trust {
     struct intern_entry entry;            // first
     uint8_t digest[SHA256_DIGEST_LENGTH]; // of the files; the key of `entry`
     X509_STORE *store;
-    STACK_OF(X509_NAME) * subjects;            // NULL for the system's store
+    STACK_OF(X509) * authorities;              // NULL for the system's store
+    STACK_OF(X509_NAME) * subjects;            // of `authorities`, or NULL
+    uint8_t crl_digest[SHA256_DIGEST_LENGTH];  // zeros without CRLs
     uint8_t fingerprint[SHA256_DIGEST_LENGTH]; // of the CAs in any order, and of the CRLs
 };
 

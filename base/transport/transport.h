@@ -93,6 +93,10 @@ void listener_defer(struct listener *listener, bool defer);
 // Enables TCP keepalive, as transport_keep_alive() does, for the connections that arrive from now.
 void listener_keep_alive(struct listener *listener, uint64_t idle_ns);
 
+// Stops accepting, admits the connections that wait in the kernel, and closes the socket, which is
+// the listener's from now on. listener_take() works until listener_close().
+void listener_retire(struct listener *listener);
+
 // Its connections live on. The socket may be closed at once.
 void listener_close(struct listener *listener);
 
@@ -117,8 +121,10 @@ void transport_doubt(struct connection *connection, uint32_t silence_ms);
 // is gone.
 void transport_keep_alive(struct connection *connection, uint64_t idle_ns);
 
-// Returns the local address of a plain socket connection (getsockname), or zeros if it has none.
+// These return an address of a socket's connection, which may be encrypted, or zeros if it has
+// none.
 struct transport_address transport_local_address(struct connection *connection);
+struct transport_address transport_peer_address(struct connection *connection);
 
 // Whether nobody more is accepted.
 bool transport_is_full(const struct transport *transport);

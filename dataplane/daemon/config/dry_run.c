@@ -198,7 +198,9 @@ enum error dry_run_request(struct dry_run *run, const struct config *config,
                       transport_now_ns(parts->transport));
         exchange_bind(exchange, &parts->env, listener);
         exchange->stream.client_address = *client;
-        exchange->stream.peer = (struct http_peer){.describe = describe_peer, .codec = run};
+        exchange->stream.peer = (struct http_peer){.encrypted = listener->tls.certificate_count > 0,
+                                                   .describe = describe_peer,
+                                                   .codec = run};
         enum refusal refusal = parse(&exchange->stream, parts, head);
         if (refusal == REFUSAL_NONE)
             exchange_start(exchange);

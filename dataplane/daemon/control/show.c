@@ -83,6 +83,28 @@ static void set_log_clients(const struct daemon *daemon, json_t *status)
                                                       counts[i].family, counts[i].instance, 0)));
 }
 
+static void set_generations(const struct streams *streams, json_t *status)
+{
+    const struct generation_holders *newest = streams ? streams_generations(streams) : NULL;
+    json_t *rows = json_array();
+    for (const struct generation_holders *it = newest ? newest->next : NULL; it; it = it->next) {
+        uint32_t requests = it->counts[HOLDER_REQUEST], tunnels = it->counts[HOLDER_TUNNEL];
+        uint32_t listeners = it->counts[HOLDER_LISTENER];
+        if (requests + tunnels + listeners == 0)
+            continue;
+        json_t *row = json_object();
+        set_number(row, "generation", it->number);
+        set_number(row, "replaced_s",
+                   (clock_monotonic_ns() - it->replaced_ns) / NANOSECONDS_PER_SECOND);
+        set_number(row, "requests", requests);
+        set_number(row, "tunnels", tunnels);
+        set_number(row, "listeners", listeners);
+        json_array_append_new(rows, row);
+    }
+    set_number(status, "generation", newest ? newest->number : 0);
+    json_object_set_new(status, "old_generations", rows);
+}
+
 void show_status(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     const struct daemon *daemon = context;
@@ -105,6 +127,7 @@ void show_status(void *context, const json_t *arguments, struct ipc_reply *reply
     source_add_to_status(daemon, status);
     faults_report(daemon, status, NULL);
     set_log_clients(daemon, status);
+    set_generations(daemon->streams, status);
     json_object_set_new(status, "old_processes", retired_status(daemon));
     reply->result = status;
 }

@@ -665,7 +665,8 @@ static enum exchange_half_close half_close(struct exchange *exchange)
         return handler_forward.half_close(exchange);
     const struct config_backend *backend =
         &exchange->stream.env->config->backends[exchange->backend];
-    return backend->abort_on_close == CONFIG_OVERRIDE_OFF ? HALF_CLOSE_IGNORED : HALF_CLOSE_TOLERATED;
+    return backend->abort_on_close == CONFIG_OVERRIDE_OFF ? HALF_CLOSE_IGNORED
+                                                          : HALF_CLOSE_TOLERATED;
 }
 
 static void response_headers(struct exchange *exchange, const struct http_message *response,
@@ -695,6 +696,13 @@ static void response_body(struct exchange *exchange, const struct body_slice *sl
         post_copy(client_of(exchange), slice);
 }
 
+// A response from the store may have to fetch a part, by the rules of its route.
+static bool may_migrate(const struct exchange *exchange, const struct config_http_route *route)
+{
+    const struct cache_client *client = client_of(exchange);
+    return client->phase == CACHE_PHASE_FORWARDING && !client->post && !client->fetch;
+}
+
 const struct handler handler_cache = {
     .start = start,
     .flow = flow,
@@ -704,5 +712,6 @@ const struct handler handler_cache = {
     .half_close = half_close,
     .response_headers = response_headers,
     .response_body = response_body,
+    .may_migrate = may_migrate,
     .use_coding = compressed_use,
 };

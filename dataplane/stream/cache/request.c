@@ -51,7 +51,7 @@ enum cache_reason request_init(struct cache_request *request, const struct http_
 {
     const struct config_listener *listener = stream->listener;
     uint32_t flags =
-        (listener->tls.certificate_count > 0 ? CACHE_REQUEST_HTTPS : 0) |
+        (stream->peer.encrypted ? CACHE_REQUEST_HTTPS : 0) |
         (stream->peer.trusted ? CACHE_REQUEST_TRUSTED : 0) |
         (listener->tls.client != CONFIG_CLIENT_CERTIFICATE_OFF ? CACHE_REQUEST_HIDDEN_CREDENTIAL
                                                                : 0);

@@ -55,7 +55,7 @@ static bool request_body(struct exchange *exchange)
     exchange->buffered_request->requested = true;
     if (exchange->stream.request.expects_continue)
         send_continue(exchange);
-    return exchange->downstream->start_body(exchange);
+    return exchange_start_body(exchange);
 }
 
 static bool holds_enough(const struct buffered_request *self)

@@ -52,6 +52,8 @@ void exchange_cancel(struct exchange *exchange, enum refusal reason)
     filter_run_done(&exchange->filters, stream);
     if (exchange->hops.first.next)
         hops_destroy(exchange);
+    if (exchange->restart)
+        restart_destroy(exchange);
     if (exchange->newer_backends)
         backend_set_release(exchange->newer_backends);
 }
@@ -312,6 +314,8 @@ bool exchange_filter_body(struct exchange *exchange, const struct body_slice *sl
 
 bool exchange_receive_body(struct exchange *exchange, const struct body_slice *slice)
 {
+    if (exchange->restart && restart_keep_body(exchange, slice))
+        return true;
     bool is_held = exchange->buffered_request && buffered_request_is_held(exchange);
     bool has_reader = is_held || (exchange_is_handling(exchange) && exchange->handler->body);
     if (!has_reader || exchange->state == EXCHANGE_DRAINING || exchange->drops_body) {
@@ -349,7 +353,8 @@ enum exchange_half_close exchange_half_close(struct exchange *exchange)
     // A filter has paused the request.
     exchange->upstream.origin_closed = true;
     const struct config_backend *backends = exchange->stream.env->config->backends;
-    return exchange->stream.proxied && backends[exchange->backend].abort_on_close != CONFIG_OVERRIDE_OFF
+    return exchange->stream.proxied &&
+                   backends[exchange->backend].abort_on_close != CONFIG_OVERRIDE_OFF
                ? HALF_CLOSE_ABORTS
                : HALF_CLOSE_IGNORED;
 }

@@ -23,6 +23,7 @@ struct handler;
 struct mirror;
 struct mirror_pool;
 struct reroute;
+struct restart;
 
 #define HANDLER_STATE_SIZE 512u
 
@@ -68,6 +69,10 @@ struct downstream_ops {
     // The stream becomes a tunnel, and `rest` is the server's first data. The codec takes the
     // server connection with upstream_detach(), and calls exchange_cancel().
     void (*upgrade)(struct exchange *exchange, struct piece rest);
+    // Optional. Gives a copy of the stream the `env`, the `listener`, the trust and the client
+    // address that a new request would get. Returns NULL if that would be refused. A codec with
+    // this function holds a reference to `env->backends`, which the exchange moves with `env`.
+    const struct exchange_env *(*bind_newest)(struct http_stream *stream);
     // The exchange has ended, and its memory is the codec's again. Without `complete`, the codec
     // resets the stream.
     void (*close)(struct exchange *exchange, bool complete);
@@ -143,9 +148,10 @@ struct exchange {
     const struct exchange_env *env; // NULL until exchange_bind()
     const struct handler *handler;  // chosen by routing; NULL: the response is local
     struct upstream_origin *origin;
-    // One reference, if the request has selected a server from a newer configuration. Its records
-    // point to that server.
+    // One reference, if the request's server is not of its own configuration, or it has migrated.
+    // Its records point to that server.
     struct backend_set *newer_backends;
+    struct restart *restart; // owned; NULL: it has not started again under a newer configuration
     struct hop_list hops;
     struct mirror *mirror; // the copy that collects the request body, or NULL
     struct body_chain body;
@@ -199,6 +205,11 @@ void exchange_drop_body(struct exchange *exchange, const struct body_slice *slic
 // The codec has sent or received something: updates flow control and timeouts on both sides. May
 // end the exchange.
 void exchange_flow(struct exchange *exchange);
+
+// Moves a response that has begun to a newer configuration if it can, so that its own may be freed.
+// Only for a codec with `bind_newest`.
+void exchange_migrate(struct exchange *exchange, const struct exchange_env *env,
+                      const struct config_listener *listener);
 
 // Ends the exchange with an error response, or with a reset if the response has begun.
 void exchange_refuse(struct exchange *exchange, enum refusal reason);

@@ -21,6 +21,12 @@ void exchange_pause(struct exchange *exchange, bool waits);
 void exchange_match(struct exchange *exchange, const struct config_http_route *first,
                     struct route_match *match);
 
+// The same for a stream that belongs to no exchange.
+void routing_match(struct router *router, struct http_stream *stream,
+                   const struct config_http_route *first, struct route_match *match);
+// Returns the backend of a route, or of the listener if that is NULL. CONFIG_NONE: it has none.
+uint32_t routing_backend(const struct http_stream *stream, const struct config_http_route *route);
+
 // How a request comes to a route.
 struct route_entry {
     enum hop_kind kind;
@@ -76,6 +82,23 @@ bool reroute_response(struct exchange *exchange, const struct http_message *resp
 // Diverts the handler's response, and then enters the current route again without the request's
 // range and conditions.
 enum error reroute_unconditionally(struct exchange *exchange);
+
+// Returns true if a request that has moved is still complete, and no response has led it there.
+bool hops_can_restore_request(const struct exchange *exchange);
+// Sets the request of `stream` to the one that the client has sent.
+void hops_get_original(const struct exchange *exchange, struct http_stream *stream);
+
+// restart.c
+
+// Implements upstream_ops.reroute. After true, the exchange may be gone.
+bool exchange_restart(struct exchange *exchange);
+// Calls `downstream->start_body`, or delivers the body that a restart has kept.
+bool exchange_start_body(struct exchange *exchange);
+// Returns true if an earlier route may have copied the request.
+bool restart_was_mirrored(const struct exchange *exchange);
+// These two need `exchange->restart`. The first returns true if it has taken the slice.
+bool restart_keep_body(struct exchange *exchange, const struct body_slice *slice);
+void restart_destroy(struct exchange *exchange);
 
 // forward.c: the steps of forwarding, for the exchange's own upstream request or for a subrequest.
 

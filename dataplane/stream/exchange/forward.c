@@ -169,7 +169,13 @@ static void finish(struct upstream *upstream, enum refusal reason)
         exchange_refuse(exchange_of(upstream), reason);
 }
 
+static bool reroute(struct upstream *upstream)
+{
+    return exchange_restart(exchange_of(upstream));
+}
+
 static const struct upstream_ops forward_ops = {
+    .reroute = reroute,
     .select = select_server,
     .attempt = send_request,
     .flow = update_flow,
@@ -224,7 +230,7 @@ static void start(struct exchange *exchange)
         return;
     }
     // Body bytes that came with the headers leave with them, in one send.
-    if (upstream->body_ended || exchange->downstream->start_body(exchange))
+    if (upstream->body_ended || exchange_start_body(exchange))
         upstream_start(upstream);
 }
 
@@ -267,6 +273,11 @@ static enum exchange_half_close half_close(struct exchange *exchange)
     return upstream->dispatch.queued || awaits_retry ? HALF_CLOSE_ABORTS : HALF_CLOSE_TOLERATED;
 }
 
+static bool may_migrate(const struct exchange *exchange, const struct config_http_route *route)
+{
+    return true;
+}
+
 const struct handler handler_forward = {
     .start = start,
     .flow = flow,
@@ -274,4 +285,5 @@ const struct handler handler_forward = {
     .state = state,
     .body = send_body,
     .half_close = half_close,
+    .may_migrate = may_migrate,
 };

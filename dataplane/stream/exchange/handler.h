@@ -32,6 +32,9 @@ struct handler {
     // Optional, for a handler that delegates to handler_forward. Sees each slice of the response
     // to a POST before it is sent. The body of another response may bypass it.
     void (*response_body)(struct exchange *exchange, const struct body_slice *slice);
+    // Optional. The response has begun. Returns true if the handler could finish it under another
+    // configuration, in which the request has `route`. That may be NULL.
+    bool (*may_migrate)(const struct exchange *exchange, const struct config_http_route *route);
     // Optional. Runs while headers are being sent. Returns true if the handler will send the body
     // in `coding` itself. It then sets `*size`, which is UINT64_MAX if it is unknown.
     bool (*use_coding)(struct exchange *exchange, enum config_coding coding, uint64_t *size);

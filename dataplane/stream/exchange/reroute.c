@@ -32,7 +32,7 @@ struct kept_header {
 // All pieces are owned, and may be empty.
 struct reroute {
     struct http_message original; // the client's request
-    struct span original_head;
+    struct span original_head, original_path;
     struct piece original_target;
     struct piece head;     // the bytes of the changed request
     struct piece redirect; // the X-Accel-Redirect of the response that is being discarded
@@ -42,6 +42,7 @@ struct reroute {
     uint8_t refusal;       // enum refusal: what led to the error page
     uint8_t count;
     bool drops_conditions; // the request is repeated without them
+    bool follows_response; // a response or an error has moved the request
     bool has_error_page;   // a request is rerouted to only one
     bool sends_page;       // the response is that page
     uint32_t kept_count;
@@ -70,6 +71,7 @@ static struct reroute *ensure_state(struct exchange *exchange)
     memset(state, 0, offsetof(struct reroute, kept));
     state->original = exchange->stream.request;
     state->original_head = exchange->stream.received_head;
+    state->original_path = exchange->stream.original_path;
     return exchange->hops.reroute = state;
 }
 
@@ -190,6 +192,7 @@ static void move_request(struct exchange *exchange, const struct move *move)
         return;
     }
     piece_drop(exchange_memory(exchange), &state->redirect);
+    state->follows_response |= move->follows_response;
     if (exchange->mirror)
         mirror_abandon(exchange);
     exchange->handler = NULL;
@@ -552,14 +555,26 @@ void hops_edit_response(struct exchange *exchange, struct http_message *response
     }
 }
 
+bool hops_can_restore_request(const struct exchange *exchange)
+{
+    return !exchange->hops.reroute->follows_response && !exchange->drops_body;
+}
+
+void hops_get_original(const struct exchange *exchange, struct http_stream *stream)
+{
+    struct reroute *state = exchange->hops.reroute;
+    state->original.field_count = exchange->stream.request.field_count; // both have the same array
+    state->original.known = exchange->stream.request.known;
+    stream->request = state->original;
+    stream->received_head = state->original_head;
+    stream->original_path = state->original_path;
+}
+
 void hops_restore_request(struct exchange *exchange)
 {
     struct reroute *state = exchange->hops.reroute;
     struct http_stream *stream = &exchange->stream;
-    state->original.field_count = stream->request.field_count; // both have the same array
-    state->original.known = stream->request.known;
-    stream->request = state->original;
-    stream->received_head = state->original_head;
+    hops_get_original(exchange, stream);
     stream->captures = (struct route_captures){.path = NULL};
     stream->original_request = NULL;
     stream->original_target = span_of(NULL, 0);

@@ -25,12 +25,27 @@ static inline struct route_request route_request_of(struct http_stream *stream,
     };
 }
 
+void routing_match(struct router *router, struct http_stream *stream,
+                   const struct config_http_route *first, struct route_match *match)
+{
+    struct template_input variables;
+    const struct route_request request = route_request_of(stream, first, &variables);
+    router_find(router, &request, match);
+}
+
 void exchange_match(struct exchange *exchange, const struct config_http_route *first,
                     struct route_match *match)
 {
-    struct template_input variables;
-    const struct route_request request = route_request_of(&exchange->stream, first, &variables);
-    router_find(exchange->env->router, &request, match);
+    routing_match(exchange->env->router, &exchange->stream, first, match);
+}
+
+uint32_t routing_backend(const struct http_stream *stream, const struct config_http_route *route)
+{
+    if (!route)
+        return stream->listener->backend;
+    return route->split_count > 0
+               ? placement_split(stream->env->config, route, &stream->client_address)
+               : route->backend;
 }
 
 // An include may have been injected into a page, so it reaches only internal routes that have
@@ -62,15 +77,9 @@ static void choose_handler(struct exchange *exchange, const struct route_entry *
     struct http_stream *stream = &exchange->stream;
     const struct config_http_route *route = stream->route;
     if (route && route->timeout_ns)
-        stream->deadline_ns = entry->began_ns + route->timeout_ns;
-    if (route)
-        exchange->backend = route->split_count > 0 ? placement_split(stream->env->config, route,
-                                                                     &stream->client_address)
-                                                   : route->backend;
-    else if (entry->first && config_route_is_named(entry->first))
-        exchange->backend = CONFIG_NONE;
-    else
-        exchange->backend = stream->listener->backend;
+        stream->deadline_ns = min_u64(stream->deadline_ns, entry->began_ns + route->timeout_ns);
+    bool lacks_named = !route && entry->first && config_route_is_named(entry->first);
+    exchange->backend = lacks_named ? CONFIG_NONE : routing_backend(stream, route);
     stream->proxied = exchange->backend != CONFIG_NONE;
     if (route)
         exchange->handler = exchange->env->handlers[route->index];
@@ -207,7 +216,8 @@ static void start_handler(struct exchange *exchange)
         if (exchange->stream.backend)
             forget_backend(exchange);
         exchange->body_taken = true;
-        if (route && route->mirror.percent > 0 && !exchange->env->observer)
+        if (route && route->mirror.percent > 0 && !exchange->env->observer &&
+            !restart_was_mirrored(exchange))
             mirror_begin(exchange);
     }
     exchange_set_state(exchange, EXCHANGE_HANDLING);

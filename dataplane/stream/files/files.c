@@ -396,9 +396,16 @@ static void start(struct exchange *exchange)
         skip_unnamed(exchange, url);
 }
 
+// An open file needs its route only to report an error.
+static bool may_migrate(const struct exchange *exchange, const struct config_http_route *route)
+{
+    return route && route->files.root;
+}
+
 const struct handler handler_files = {
     .start = start,
     .flow = file_response_flow,
     .stop = lookup_release,
     .response_headers = file_response_add_headers,
+    .may_migrate = may_migrate,
 };

@@ -72,7 +72,7 @@ static void done(struct http_stream *stream, void *state)
         .tries = stream->tries,
         .grpc = stream->grpc,
         .grpc_status = stream->grpc_status,
-        .encrypted = listener->tls.certificate_count > 0,
+        .encrypted = stream->peer.encrypted,
     };
     struct span texts[ACCESS_TEXTS] = {
         [ACCESS_ID] = stream->id[0] ? span_of(stream->id, REQUEST_ID_SIZE)

@@ -3,10 +3,7 @@
 
 static enum filter_verdict check_size(struct http_stream *stream, uint64_t size)
 {
-    const struct config_http_route *route = stream->route;
-    uint64_t max =
-        route && route->body_bytes ? route->body_bytes : stream->listener->limits.body_bytes;
-    if (stream->proxied && size > max)
+    if (stream->proxied && size > http_max_body_bytes(stream->listener, stream->route))
         return filter_respond(stream, REFUSAL_BODY_LARGE);
     return FILTER_CONTINUE;
 }

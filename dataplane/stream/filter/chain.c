@@ -89,6 +89,8 @@ static void compile(const struct filter *const *filters, struct filter_chain *ch
             continue;
         const struct filter *filter = filters[f];
         const struct filter_link link = {filter, chain->state_size, (uint8_t)filter->guard};
+        CHECK(filter->state_size == 0 || filter->done);
+        chain->set |= 1U << f;
         chain->state_size += (filter->state_size + 7) & ~7U;
         append_if(filter->request_headers != NULL, chain->request_headers, link);
         append_if(filter->request_body != NULL, chain->request_body, link);
@@ -198,6 +200,16 @@ void filter_chains_destroy(struct filter_chains *chains)
     free(chains->routes.sets);
     free(chains->chains);
     free(chains);
+}
+
+const struct filter_chain *filter_chains_find(const struct filter_chains *chains, uint32_t set)
+{
+    for (uint32_t i = 0; i < chains->listeners.count * chains->routes.count; i++) {
+        const struct chain_pair *pair = &chains->chains[i];
+        if (pair->all.set == set || pair->guards.set == set)
+            return pair->all.set == set ? &pair->all : &pair->guards;
+    }
+    return NULL;
 }
 
 static const struct chain_pair *pair_of(const struct filter_chains *chains,

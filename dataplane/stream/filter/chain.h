@@ -12,6 +12,7 @@ struct filter_link {
 };
 
 struct filter_chain {
+    uint32_t set; // one bit for each of its filters
     uint32_t state_size;
     struct filter_link request_headers[FILTER_COUNT + 1];
     struct filter_link request_body[FILTER_COUNT + 1];
@@ -65,6 +66,20 @@ bool filter_run_reroute(struct filter_run *run, const struct filter_chains *chai
 struct filter_run *filter_run_add_guards(struct filter_run *run, const struct filter_chains *chains,
                                          const struct http_stream *stream);
 
+// The next three include the runs of earlier routes.
+
+// Runs the hooks `issue_receipts`.
+void filter_run_issue_receipts(const struct filter_run *run, const struct http_stream *stream,
+                               struct receipts *receipts);
+// Ends a run whose request starts again. Nothing is logged or traced.
+void filter_run_abandon(struct filter_run *run, struct http_stream *stream);
+// Moves the run of a response that has begun to the same filters in `chains`. Returns false if it
+// must stay.
+bool filter_run_migrate(struct filter_run *run, const struct filter_chains *chains,
+                        struct http_stream *stream);
+// Returns the chain that has exactly this set of filters, or NULL.
+const struct filter_chain *filter_chains_find(const struct filter_chains *chains, uint32_t set);
+
 // These run the hooks that outlast earlier routes.
 enum filter_verdict filter_earlier_request_body(struct filter_run *run, struct http_stream *stream,
                                                 struct span slice);
@@ -74,6 +89,7 @@ void filter_earlier_response_headers(struct filter_run *run, struct http_stream 
                                      const struct http_message *response,
                                      struct header_edits *edits);
 void filter_earlier_done(struct filter_run *run, struct http_stream *stream); // also frees them
+void filter_earlier_free(struct filter_run *run, struct http_stream *stream);
 
 // The next call continues with the next filter after FILTER_PAUSE, and with the same one after
 // FILTER_WAIT.

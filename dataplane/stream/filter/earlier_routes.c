@@ -56,13 +56,18 @@ void filter_earlier_response_headers(struct filter_run *run, struct http_stream 
 
 void filter_earlier_done(struct filter_run *run, struct http_stream *stream)
 {
-    struct buffers *buffers = transport_buffers(stream->env->transport);
     struct filter_run *earlier = run;
     FOR_EACH_EARLIER(earlier, done)
     {
         link->filter->done(stream, earlier->state + link->state_at);
     }
-    while ((earlier = run->earlier) != NULL) {
+    filter_earlier_free(run, stream);
+}
+
+void filter_earlier_free(struct filter_run *run, struct http_stream *stream)
+{
+    struct buffers *buffers = transport_buffers(stream->env->transport);
+    for (struct filter_run *earlier; (earlier = run->earlier) != NULL;) {
         run->earlier = earlier->earlier;
         if (earlier->chain->state_size > 0)
             buffers_free(buffers, earlier->state, earlier->chain->state_size);

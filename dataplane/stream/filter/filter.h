@@ -86,7 +86,17 @@ struct filter {
     // takes over writing the record.
     bool (*complete_record)(struct http_stream *stream, struct filter_mark *mark,
                             const struct access_facts *facts, struct span *texts);
-    // Runs exactly once, however the request ends. A filter that waits cancels its event here.
+    // The request is about to start again under a newer configuration. A guard that has counted it
+    // adds a receipt, by which it knows the request in `stream->receipts`.
+    void (*issue_receipts)(const struct http_stream *stream, const void *state,
+                           struct receipts *receipts);
+    // The response has begun. Drops what the state has of its configuration, so that
+    // `request_body`, `complete_record` and `done` can run under this or a newer one. Returns false
+    // if it cannot. A filter with a state and without this hook keeps the response in its
+    // configuration.
+    bool (*release_config)(struct http_stream *stream, void *state);
+    // Runs exactly once, however the request ends. A filter that waits cancels its event here. If
+    // the request starts again, it runs only for guards. A filter with a state needs it.
     void (*done)(struct http_stream *stream, void *state);
 };
 
@@ -137,6 +147,10 @@ FILTER_LIST(FILTER_DECLARE)
 
 // A `wants_listener` for filters that see every request.
 bool filter_always(const struct config *config, const struct config_listener *listener);
+
+// A `release_config` for filters whose later hooks read no pointer of their state into a
+// configuration.
+bool filter_needs_no_config(struct http_stream *stream, void *state);
 
 // A rerouted request has one state of a filter for each route. A filter that needs an earlier one
 // starts its state with a mark, and adds that to the stream. The filter must outlast routes.

@@ -12,7 +12,7 @@
 
 static struct span scheme_of(const struct http_stream *stream)
 {
-    return stream->listener->tls.certificate_count > 0 ? span_of("https", 5) : span_of("http", 4);
+    return stream->peer.encrypted ? span_of("https", 5) : span_of("http", 4);
 }
 
 // Joins all lines of a list header and appends `last`. If they are too long the first are dropped,

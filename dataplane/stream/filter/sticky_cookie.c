@@ -85,8 +85,7 @@ static void response_headers(struct http_stream *stream, void *state,
     bytes_put_string(&out, backend->config->sticky_cookie);
     bytes_put_u8(&out, '=');
     bytes_put(&out, span_of(token, TOKEN_SIZE));
-    put_attributes(&out, &backend->config->sticky_attributes,
-                   stream->listener->tls.certificate_count > 0);
+    put_attributes(&out, &backend->config->sticky_attributes, stream->peer.encrypted);
     CHECK(!out.failed);
     header_edits_add(edits, HTTP_ADD, "Set-Cookie", span_of(out.data, out.size));
     if (backend->config->sticky_attributes.is_private == CONFIG_ON)

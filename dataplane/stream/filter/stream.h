@@ -6,6 +6,7 @@
 #include "dataplane/stream/filter/hop.h"
 #include "dataplane/stream/http/grpc.h"
 #include "dataplane/stream/http/identity.h"
+#include "dataplane/stream/http/receipts.h"
 #include "dataplane/stream/observe/access_log.h"
 #include "dataplane/stream/route/route.h"
 #include "dataplane/stream/upstream/backend.h"
@@ -53,6 +54,7 @@ struct http_peer {
     struct span text; // its address as text; empty on a Unix socket
     uint16_t port;    // host byte order
     bool trusted;     // its forwarding headers are passed on
+    bool encrypted;   // by TLS or QUIC
     // Writes a property as terminated text. Returns false if the connection does not have it.
     bool (*describe)(const struct http_peer *peer, enum http_peer_property property, char *out,
                      size_t size);
@@ -93,6 +95,7 @@ struct http_stream {
     struct filter_mark *marks;        // the latest, or NULL
     struct identity *identity;        // one reference; NULL: the client is not authenticated
     struct attempt_log *attempt_log;  // NULL: attempts are not recorded
+    const struct receipts *receipts;  // from an older configuration, or NULL
 
 #define STREAM_FACTS(name) struct name##_facts name;
     FEATURE_FACTS(STREAM_FACTS)
@@ -129,6 +132,13 @@ static inline uint64_t elapsed_ns(uint64_t from_ns, uint64_t to_ns)
 static inline uint64_t http_stream_now_ns(const struct http_stream *stream)
 {
     return transport_now_ns(stream->env->transport);
+}
+
+// Returns the `max-body-size` of a request. `route` may be NULL.
+static inline uint64_t http_max_body_bytes(const struct config_listener *listener,
+                                           const struct config_http_route *route)
+{
+    return route && route->body_bytes ? route->body_bytes : listener->limits.body_bytes;
 }
 
 // Returns the request with the method and the target that the client sent.

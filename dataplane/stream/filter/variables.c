@@ -24,7 +24,7 @@ bool http_stream_is_https(const struct http_stream *stream)
     struct span first;
     if (stream->peer.trusted && http_list_next(&protocols, &first))
         return http_same(first, span_of_string("https"));
-    return stream->listener->tls.certificate_count > 0;
+    return stream->peer.encrypted;
 }
 
 static struct span peer_value(const struct http_peer *peer, enum http_peer_property property,

@@ -111,6 +111,9 @@ struct http3_session_info {
 struct http3_session_info http3_session_info(const struct http3_session *session);
 // Works as tls_covers_host() does.
 bool http3_session_covers_host(const struct http3_session *session, struct span host);
+// Works as tls_still_admits() does, for an established session.
+bool http3_session_is_admitted(const struct http3_session *session,
+                               const struct tls_context *context);
 // Calls `visit` with the owner of each stream that has one, the oldest last. It may release that
 // stream.
 void http3_session_visit(const struct http3_session *session,

@@ -127,7 +127,9 @@ struct http3_session {
     struct http3_tls *tls;      // one reference
     gnutls_session_t handshake; // NULL afterwards
     ngtcp2_crypto_conn_ref reference;
-    char *server_name, *subject; // owned, or NULL
+    char *server_name;              // owned, or NULL
+    struct tls_client *certificate; // owned, or NULL
+    const char *suite;              // OpenSSL's name, once the handshake is complete
     struct cid_entry *cids;
     struct datagram_path path; // the last one that was validated
 

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/containers/link.h"
+#include "base/transport/tls_external.h"
 #include "dataplane/stream/http3/http3_priv.h"
 
 // The connection's window is opened as soon as data arrives in order, because the windows of the
@@ -195,7 +196,7 @@ void session_free_libraries(struct http3_session *session)
     ngtcp2_conn_del(session->quic);
     http3_tls_release(session->tls);
     free(session->server_name);
-    free(session->subject);
+    tls_client_destroy(session->certificate);
 }
 
 // There is no closing period (RFC 9000 section 10.2). If CONNECTION_CLOSE is lost, the client's
@@ -282,7 +283,7 @@ struct http3_session_info http3_session_info(const struct http3_session *session
                                        .received_bytes = session->received_bytes,
                                        .sent_bytes = session->sent_bytes,
                                        .server_name = session->server_name,
-                                       .subject = session->subject};
+                                       .subject = tls_client_name(session->certificate)};
 }
 
 void http3_session_visit(const struct http3_session *session,

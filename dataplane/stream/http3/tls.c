@@ -247,9 +247,9 @@ static int verify_client(gnutls_session_t handshake)
     count = MIN(count, CLIENT_CHAIN_MAX);
     for (unsigned i = 0; i < count; i++)
         chain[i] = span_of(ders[i].data, ders[i].size);
-    free(session->subject);
-    session->subject = tls_verify_client(session->tls->context, chain, count);
-    return session->subject == NULL;
+    tls_client_destroy(session->certificate);
+    session->certificate = tls_verify_client(session->tls->context, chain, count);
+    return session->certificate == NULL;
 }
 
 static enum error set_up(struct http3_tls *tls, const struct config *config,
@@ -359,6 +359,11 @@ bool handshake_complete(struct http3_session *session)
         ngtcp2_conn_set_tls_alert(session->quic, GNUTLS_A_NO_APPLICATION_PROTOCOL);
         return false;
     }
+    const char *cipher = gnutls_cipher_get_name(gnutls_cipher_get(session->handshake));
+    const struct algorithm *suite = suites;
+    while (suite->name && strcmp(suite->keyword, cipher) != 0)
+        suite++;
+    session->suite = suite->name ? suite->name : "";
     if (resumes(session->tls)) // without a ticket, the next handshake is a full one
         gnutls_session_ticket_send(session->handshake, 1, 0);
     char name[SERVER_NAME_SIZE];
@@ -382,4 +387,11 @@ bool http3_session_covers_host(const struct http3_session *session, struct span 
     const char *name = session->server_name;
     return !name || span_equal(host, span_of_string(name)) ||
            tls_sni_covers(session->tls->context, name, host);
+}
+
+bool http3_session_is_admitted(const struct http3_session *session,
+                               const struct tls_context *context)
+{
+    return tls_still_admits_external(context, session->tls->context, session->suite,
+                                     session->certificate);
 }

@@ -44,7 +44,7 @@
     X(REFUSAL_FILE_LATE, 504, "file-late", "the file system of a static file does not respond")   \
     X(REFUSAL_REROUTE_LOOP, 500, "reroute-loop", "the request was rerouted more than ten times")  \
     X(REFUSAL_BODY_SPENT, 502, "body-spent", "rerouted after another server took the body")       \
-    X(REFUSAL_MISDIRECTED, 421, "misdirected", "the TLS connection is not valid for this host")   \
+    X(REFUSAL_MISDIRECTED, 421, "misdirected", "the connection is not valid for this request")    \
     X(REFUSAL_TEMP_FILE, 503, "temp-file", "a body could not be buffered in a temporary file")    \
     X(REFUSAL_NO_PORTS, 503, "no-ports", "no local port is free for a connection to the server")  \
     X(REFUSAL_NO_DESCRIPTORS, 503, "no-descriptors", "the limit of open files is reached")        \

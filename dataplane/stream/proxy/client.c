@@ -69,6 +69,42 @@ void client_end_if_banned(struct proxy *proxy, uint32_t number)
         codec_of(client)->end_if_banned(client);
 }
 
+void client_review(struct client *client)
+{
+    terms_review(&client->listener, &client->terms, &client->origin.destination,
+                 client->connection);
+}
+
+static void review_if_due(struct client *client)
+{
+    if (terms_are_due(client->listener->proxy, &client->terms))
+        codec_of(client)->review(client);
+}
+
+static void migrate(struct client *client, struct exchange *exchange)
+{
+    const struct proxy_listener *listener = client->listener;
+    exchange_migrate(exchange, &listener->generation->exchanges, listener->config);
+}
+
+// An idle HTTP/1 connection that drains stays open, because its next request may be on its way. One
+// that could only be refused closes, so that its client's pool connects again.
+void client_sweep(struct proxy *proxy, uint32_t number)
+{
+    struct client *client = pool_at(&proxy->clients, number);
+    if (!is_open(client))
+        return;
+    const struct client_codec *codec = codec_of(client);
+    review_if_due(client);
+    codec->visit(client, migrate);
+    if (sweep_has_expired(proxy, &client->terms))
+        codec->abort(client);
+    else if (client->terms.verdict >= TERMS_DRAINING && codec->drain)
+        codec->drain(client);
+    else if (client->terms.verdict == TERMS_BROKEN)
+        codec->close_when_idle(client);
+}
+
 bool proxy_client_show(const struct proxy *proxy, uint32_t number, struct proxy_client_view *view)
 {
     const struct client *client = pool_at(&proxy->clients, number);
@@ -95,7 +131,8 @@ struct client *client_create(struct proxy_listener *listener, const struct desti
     struct client *client = pool_at(&proxy->clients, number);
     *client = (struct client){.listener = listener,
                               .origin.destination = *destination,
-                              .opened_ns = transport_now_ns(proxy->transport)};
+                              .opened_ns = transport_now_ns(proxy->transport),
+                              .terms = terms_of(listener)};
     proxy_listener_add_client(listener);
     return client;
 }
@@ -139,8 +176,9 @@ bool client_describe_peer(const struct http_peer *peer, enum http_peer_property 
     return text && snprintf(out, size, "%s", text) > 0;
 }
 
-struct generation *client_bind(struct client *client, struct exchange *exchange, struct span head)
+void client_bind(struct client *client, struct exchange *exchange, struct span head)
 {
+    review_if_due(client);
     struct generation *generation = client->listener->generation;
     generation_acquire(generation);
     exchange_bind(exchange, &generation->exchanges, client->listener->config);
@@ -151,10 +189,25 @@ struct generation *client_bind(struct client *client, struct exchange *exchange,
         .text = span_of(client->address_text, client->address_size),
         .port = client->origin.port,
         .trusted = trust_headers(client->listener->config, &client->origin),
+        .encrypted = client->terms.has_tls,
         .describe = client_describe_peer,
         .codec = client,
     };
-    return generation;
+}
+
+const struct exchange_env *client_bind_newest(struct http_stream *stream)
+{
+    struct client *client = stream->peer.codec;
+    review_if_due(client);
+    const struct proxy_listener *listener = client->listener;
+    if (listener->retired_ns || client->terms.verdict == TERMS_BROKEN)
+        return NULL;
+    stream->env = &listener->generation->env;
+    stream->listener = listener->config;
+    stream->peer.trusted = trust_headers(listener->config, &client->origin);
+    stream->client_address = client->origin.address;
+    trust_identify_client(stream, &client->origin);
+    return &listener->generation->exchanges;
 }
 
 bool client_keep_fields(const struct client *client, struct http_message *request,
@@ -178,6 +231,7 @@ void client_observe(const struct client *client, enum refusal refusal)
 {
     observe_connection(client->listener,
                        &(struct connection_record){.refusal = refusal,
+                                                   .terms = client->terms,
                                                    .client = client->origin.address,
                                                    .port = client->origin.port,
                                                    .began_ns = client->opened_ns});

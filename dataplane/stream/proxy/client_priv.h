@@ -2,9 +2,9 @@
 // it to the HTTP/2 codec after ALPN or the connection preface. Over QUIC it is the HTTP/3 codec's.
 #pragma once
 
-#include "dataplane/stream/proxy/proxy_priv.h"
+#include "dataplane/stream/proxy/terms.h"
 
-#define CLIENT_ADDRESS_SIZE 40
+#define CLIENT_ADDRESS_SIZE 39
 
 struct http1_stream;
 struct http2_client;
@@ -16,6 +16,10 @@ struct client_codec {
     void (*end_if_banned)(struct client *client);
     void (*cancel_requests)(struct client *client); // optional; see proxy_cancel_requests()
     bool (*show)(const struct client *client, struct proxy_client_view *view);
+    void (*review)(struct client *client); // of its terms
+    // Calls `visit` with the exchange of each request.
+    void (*visit)(struct client *client, void (*visit)(struct client *, struct exchange *));
+    void (*abort)(struct client *client); // ends it with all its requests
     void (*drain)(struct client *client); // sends GOAWAY; HTTP/1 has the next two instead
     void (*close_when_idle)(struct client *client);
     void (*restart_idle_timeout)(struct client *client);
@@ -35,13 +39,13 @@ struct client {
         void *udp_session;          // borrowed from a struct udp_protocol
     };
     uint64_t received_bytes, requests, opened_ns;
+    struct terms terms;
     uint8_t address_size;
-    char address_text[CLIENT_ADDRESS_SIZE]; // `address_size` bytes, at most 39; none on a Unix
-                                            // socket
-    bool closes;                            // after the current request
-    bool busy;   // its requests are being read, so closing must not free it
-    bool gone;   // closed meanwhile
-    uint8_t mux; // HTTP_2 or HTTP_3; 0: HTTP/1, or the entry is free
+    char address_text[CLIENT_ADDRESS_SIZE]; // `address_size` bytes; none on a Unix socket
+    bool closes : 1;                        // after the current request
+    bool busy : 1; // its requests are being read, so closing must not free it
+    bool gone : 1; // closed meanwhile
+    uint8_t mux;   // HTTP_2 or HTTP_3; 0: HTTP/1, or the entry is free
 };
 
 _Static_assert(sizeof(struct client) <= 3 * POOL_OBJECT_UNIT, "every idle connection has one");
@@ -82,8 +86,13 @@ void client_free(struct client *client);
 // The `describe` of struct http_peer for a client over TCP.
 bool client_describe_peer(const struct http_peer *peer, enum http_peer_property property, char *out,
                           size_t size);
-// Binds an exchange to the newest configuration. Returns that generation, with a reference.
-struct generation *client_bind(struct client *client, struct exchange *exchange, struct span head);
+// The `review` of a client over TCP.
+void client_review(struct client *client);
+// Binds an exchange to the newest configuration, and gives it a reference to that generation. The
+// client's terms are up to date afterwards.
+void client_bind(struct client *client, struct exchange *exchange, struct span head);
+// Implements downstream_ops.bind_newest.
+const struct exchange_env *client_bind_newest(struct http_stream *stream);
 // Moves a request's fields out of the proxy's array, which it was parsed into. With `has_more`,
 // there is space for further ones. Returns false if out of memory, and the request is then empty.
 bool client_keep_fields(const struct client *client, struct http_message *request,

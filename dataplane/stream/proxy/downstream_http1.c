@@ -14,13 +14,12 @@
 
 struct http1_stream {
     struct client *client;
-    struct generation *generation; // one reference; NULL while the headers are read
-    struct piece head;             // of the request
-    struct piece original_path;    // a copy from before normalization, if the routes need one
-    struct piece early_body;       // received with the headers, and held until a handler wants it
-    struct piece response_head;    // serialized, and sent with the first slice
-    uint64_t received_ns;          // when the latest part of the request arrived
-    uint64_t abort_ns;             // when a half-closed client counts as gone; 0: never
+    struct piece head;          // of the request
+    struct piece original_path; // a copy from before normalization, if the routes need one
+    struct piece early_body;    // received with the headers, and held until a handler wants it
+    struct piece response_head; // serialized, and sent with the first slice
+    uint64_t received_ns;       // when the latest part of the request arrived
+    uint64_t abort_ns;          // when a half-closed client counts as gone; 0: never
     struct http1_decoder decoder;
     bool chunked;              // the response body is sent in chunks
     bool unframed;             // the response body ends with the connection
@@ -37,7 +36,7 @@ static struct http1_stream *stream_of(const struct exchange *exchange)
 // Returns true if the headers of the current request are complete.
 static bool has_request(const struct client *client)
 {
-    return client->stream && client->stream->generation;
+    return client->stream && client->stream->exchange.env;
 }
 
 static bool expects_body(const struct client *client)
@@ -86,8 +85,8 @@ static struct exchange *bound_exchange(struct http1_stream *stream)
 {
     struct client *client = stream->client;
     struct exchange *exchange = &stream->exchange;
-    if (!stream->generation)
-        stream->generation = client_bind(client, exchange, piece_span(&stream->head));
+    if (!exchange->env)
+        client_bind(client, exchange, piece_span(&stream->head));
     return exchange;
 }
 
@@ -102,7 +101,7 @@ static void free_stream(struct http1_stream *stream)
     piece_drop(buffers, &stream->original_path);
     piece_drop(buffers, &stream->head);
     piece_drop(buffers, &stream->fields.many);
-    generation_release(stream->generation);
+    generation_release(generation_of(&stream->exchange));
     proxy->requests--;
     buffers_free(buffers, stream, sizeof(*stream));
 }
@@ -315,7 +314,7 @@ static void become_tunnel(struct exchange *exchange, struct piece rest)
         piece_drop(scratch_of(client)->buffers, &rest);
     const struct tunnel_upgrade upgrade = {
         .listener = client->listener,
-        .generation = stream->generation,
+        .terms = client->terms,
         .exchange = exchange,
         .client = client->connection,
         .to_client = rest,
@@ -362,6 +361,7 @@ static const struct downstream_ops http1_ops = {
     .splice_target = splice_target,
     .spliced = count_sent,
     .upgrade = become_tunnel,
+    .bind_newest = client_bind_newest,
     .close = close_stream,
 };
 
@@ -423,7 +423,8 @@ static void begin_request(struct http1_stream *stream)
     }
     http1_decoder_init(&stream->decoder, request, false);
     stream->received_ns = now_of(client);
-    client->closes |= !request->persistent || client->listener->proxy->draining;
+    client->closes |= !request->persistent || client->listener->proxy->draining ||
+                      client->terms.verdict >= TERMS_DRAINING;
     // RFC 9112 section 9.6: a client that asks to close sends no further request.
     client->connection->peer_ends = !request->persistent && stream->decoder.ended && rest.size == 0;
     if (stream->decoder.ended || rest.size == 0)
@@ -431,9 +432,10 @@ static void begin_request(struct http1_stream *stream)
     else
         stream->early_body = rest;
     const struct proxy *proxy = client->listener->proxy;
-    refusal = proxy->requests > proxy->requests_max ? REFUSAL_NO_MEMORY
-              : ban_is_active(proxy)                ? client_check_bans(client, &exchange->stream)
-                                                    : REFUSAL_NONE;
+    refusal = client->terms.verdict == TERMS_BROKEN   ? REFUSAL_MISDIRECTED
+              : proxy->requests > proxy->requests_max ? REFUSAL_NO_MEMORY
+              : ban_is_active(proxy)                  ? client_check_bans(client, &exchange->stream)
+                                                      : REFUSAL_NONE;
     if (refusal == REFUSAL_NONE)
         exchange_start(exchange);
     else
@@ -633,6 +635,17 @@ static void cancel_requests(struct client *client)
         abort_client(client, REFUSAL_STOPPED, true);
 }
 
+static void visit_request(struct client *client, void (*visit)(struct client *, struct exchange *))
+{
+    if (has_request(client))
+        visit(client, &client->stream->exchange);
+}
+
+static void abort_connection(struct client *client)
+{
+    abort_client(client, REFUSAL_STOPPED, client->stream != NULL);
+}
+
 static void sent(struct connection *connection)
 {
     struct client *client = connection->context;
@@ -725,7 +738,7 @@ void proxy_client_open(struct proxy_listener *listener, struct connection *conne
     client_set_address(client, &address, port);
     connection_use(connection, &client_user, client);
     connection_receive(connection, true);
-    if (listener->config->tls.certificate_count == 0) // else after the handshake
+    if (!client->terms.has_tls) // else after the handshake
         wait_for_request(client);
 }
 
@@ -748,12 +761,15 @@ static bool show(const struct client *client, struct proxy_client_view *view)
         return true;
     const struct http_stream *stream = &client->stream->exchange.stream;
     view->request_age_ns = now_of(client) - stream->times.began_ns;
-    show_names(view, stream->route, stream->backend, stream->attempt->server);
+    show_names(view, route_name(stream->route), stream->backend, stream->attempt->server);
     return true;
 }
 
 const struct client_codec client_codec_http1 = {.end_if_banned = end_if_banned,
                                                 .cancel_requests = cancel_requests,
                                                 .show = show,
+                                                .review = client_review,
+                                                .visit = visit_request,
+                                                .abort = abort_connection,
                                                 .close_when_idle = close_when_idle,
                                                 .restart_idle_timeout = restart_idle_timeout};

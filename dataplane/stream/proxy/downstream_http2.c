@@ -8,7 +8,6 @@ struct http2_client {
     struct http2_session session; // first
     struct client *client;
     uint64_t idle_requests; // `requests` of the client when it last became idle
-    bool has_certificate;
 };
 
 static const enum refusal refusals[HTTP2_CAUSES] = {
@@ -100,11 +99,6 @@ static void drain(struct client *client)
     http2_session_drain(&client->http2->session);
 }
 
-static bool has_certificate(const struct client *client)
-{
-    return client->http2->has_certificate;
-}
-
 static bool covers_host(const struct client *client, struct span host)
 {
     return tls_covers_host(client->connection, host);
@@ -122,7 +116,6 @@ static const struct mux_ops mux_ops = {
     .send_body = send_body,
     .release = release,
     .to_connection = to_connection,
-    .has_certificate = has_certificate,
     .covers_host = covers_host,
     .describe = client_describe_peer,
 };
@@ -211,6 +204,30 @@ static void cancel_requests(struct client *client)
     }
 }
 
+static void review(struct client *client)
+{
+    if (!client->http2->session.connection)
+        return;
+    client_review(client);
+    if (client->listener->config->http2 != CONFIG_ON)
+        terms_set_verdict(client->listener->proxy, &client->terms, TERMS_DRAINING);
+}
+
+static void visit_requests(struct client *client, void (*visit)(struct client *, struct exchange *))
+{
+    for (struct http2_stream *stream = client->http2->session.streams; stream;
+         stream = stream->next) {
+        if (request_of(stream))
+            visit(client, mux_request_exchange(request_of(stream)));
+    }
+}
+
+static void abort_connection(struct client *client)
+{
+    cancel_requests(client);
+    http2_session_close(&client->http2->session, HTTP2_CAUSE_NONE);
+}
+
 // Of several requests, the oldest is shown.
 static bool show(const struct client *client, struct proxy_client_view *view)
 {
@@ -232,6 +249,9 @@ static bool show(const struct client *client, struct proxy_client_view *view)
 const struct client_codec client_codec_http2 = {.end_if_banned = end_if_banned,
                                                 .cancel_requests = cancel_requests,
                                                 .show = show,
+                                                .review = review,
+                                                .visit = visit_requests,
+                                                .abort = abort_connection,
                                                 .drain = drain};
 
 static const struct http2_ops session_ops = {
@@ -266,13 +286,12 @@ bool http2_client_start(struct client *client, struct piece received)
     }
     self->client = client;
     self->idle_requests = 0;
-    self->has_certificate = tls_has_client_certificate(client->connection);
     client->http2 = self;
     client->mux = HTTP_2;
     wait_for_request(&self->session);
     if (received.buffer)
         http2_session_feed(&self->session, received);
-    if (proxy->draining)
+    if (proxy->draining || client->terms.verdict >= TERMS_DRAINING)
         http2_session_drain(&self->session);
     return true;
 }

@@ -2,6 +2,7 @@
 // exchange. The module `http3` does the rest.
 
 #include "base/config/features/quic_lb/quic_lb.h"
+#include "base/config/model/listeners.h"
 #include "dataplane/listen/admission.h"
 #include "dataplane/stream/http3/http3.h"
 #include "dataplane/stream/http3/service.h"
@@ -63,11 +64,6 @@ static void drain(struct client *client)
     http3_session_drain(client->udp_session);
 }
 
-static bool has_certificate(const struct client *client)
-{
-    return http3_session_info(client->udp_session).subject;
-}
-
 static bool covers_host(const struct client *client, struct span host)
 {
     return http3_session_covers_host(client->udp_session, host);
@@ -97,7 +93,6 @@ static const struct mux_ops mux_ops = {
     .send_response = send_response,
     .send_body = send_body,
     .release = release,
-    .has_certificate = has_certificate,
     .covers_host = covers_host,
     .describe = describe_peer,
 };
@@ -136,18 +131,68 @@ static bool show(const struct client *client, struct proxy_client_view *view)
     return true;
 }
 
-// Returns true, and counts it, if a ban or an access rule excludes a client. QUIC has no PROXY
-// header, so a proxy that must send one cannot name its client.
+// QUIC has no PROXY header, so a proxy that must send one cannot name its client.
+static bool is_denied(const struct proxy_listener *listener, const struct config_peer *source,
+                      const struct config_peer *destination)
+{
+    return admission_denies_quic(listener->generation->config, source, destination) ||
+           proxy_listener_expects_header(listener->config, &source->address);
+}
+
+// Returns true, and counts it, if a ban or an access rule excludes a client.
 static bool is_excluded(struct proxy_listener *listener, const struct http3_addresses *addresses)
 {
     if (ban_refuse_address(listener, &addresses->client))
         return true;
-    const struct config_peer source = {addresses->client, addresses->client_port};
-    const struct config_peer destination = {addresses->local, addresses->local_port};
-    bool is_denied = admission_denies_quic(listener->generation->config, &source, &destination) ||
-                     proxy_listener_expects_header(listener->config, &addresses->client);
-    stats_add(&listener->counts->denied, is_denied);
-    return is_denied;
+    bool denies =
+        is_denied(listener, &(struct config_peer){addresses->client, addresses->client_port},
+                  &(struct config_peer){addresses->local, addresses->local_port});
+    stats_add(&listener->counts->denied, denies);
+    return denies;
+}
+
+static enum terms_verdict judge(const struct client *client, const struct config_peer *local)
+{
+    const struct proxy_listener *listener = client->listener;
+    const struct tls_context *tls = proxy_listener_tls(listener);
+    const struct config_peer source = {client->origin.address, client->origin.port};
+    if (!tls || listener->config->protocol != CONFIG_STREAM_HTTP ||
+        is_denied(listener, &source, local))
+        return TERMS_BROKEN;
+    if (!http3_session_info(client->udp_session).established)
+        return TERMS_PENDING;
+    if (!http3_session_is_admitted(client->udp_session, tls))
+        return TERMS_BROKEN;
+    return config_listener_has_udp(listener->config) ? TERMS_MET : TERMS_DRAINING;
+}
+
+static void review(struct client *client)
+{
+    const struct destination *destination = &client->origin.destination;
+    const struct config_peer local = {destination->address, destination->port};
+    terms_follow_listener(&client->listener, &client->terms, &local);
+    terms_set_verdict(client->listener->proxy, &client->terms, judge(client, &local));
+}
+
+struct visitor {
+    struct client *client;
+    void (*visit)(struct client *client, struct exchange *exchange);
+};
+
+static void visit_request(void *request, void *context)
+{
+    const struct visitor *visitor = context;
+    visitor->visit(visitor->client, mux_request_exchange(request));
+}
+
+static void visit_requests(struct client *client, void (*visit)(struct client *, struct exchange *))
+{
+    http3_session_visit(client->udp_session, visit_request, &(struct visitor){client, visit});
+}
+
+static void abort_connection(struct client *client)
+{
+    http3_session_close(client->udp_session, REFUSAL_STOPPED);
 }
 
 // A refused client falls back to TCP, where an idle connection needs far less memory.
@@ -330,5 +375,10 @@ static const struct udp_protocol quic = {
     .destroy = destroy,
 };
 
-const struct client_codec client_codec_http3 = {
-    .end_if_banned = end_if_banned, .show = show, .drain = drain, .udp = &quic};
+const struct client_codec client_codec_http3 = {.end_if_banned = end_if_banned,
+                                                .show = show,
+                                                .review = review,
+                                                .visit = visit_requests,
+                                                .abort = abort_connection,
+                                                .drain = drain,
+                                                .udp = &quic};

@@ -53,8 +53,11 @@ enum error generation_create(const struct config *config, const struct generatio
         return ERROR_NO_MEMORY;
     made->config = config_hold(config);
     made->counters = parts->counters;
+    made->holders = parts->holders;
+    made->holders->workers++;
     made->env = (struct filter_env){.config = config, .counters = parts->counters};
-    made->env.placement = made->placement = placement_hold(parts->placement);
+    made->placement = placement_hold(parts->placement);
+    made->env.placement = made->upstream.placement = made->placement;
     const struct siphash_key key = {.k0 = config->node.hash_seed};
     made->upstream.backends = calloc(config->backend_count + 1u, sizeof(*made->upstream.backends));
     made->listeners = calloc(config->listener_count + 1u, sizeof(*made->listeners));
@@ -85,8 +88,29 @@ enum error generation_create(const struct config *config, const struct generatio
     return ERROR_NONE;
 }
 
+static void publish(struct generation *generation, enum generation_holder holder, uint32_t count)
+{
+    if (count != generation->published[holder])
+        generation->holders->counts[holder] += count - generation->published[holder];
+    generation->published[holder] = count;
+}
+
+void proxy_publish_holders(struct proxy *proxy)
+{
+    struct generation *old = proxy->generations ? proxy->generations->next : NULL;
+    for (; old; old = old->next) {
+        uint32_t tunnels = old->held[HOLDER_TUNNEL], listeners = old->held[HOLDER_LISTENER];
+        publish(old, HOLDER_REQUEST, old->upstream.refcount - tunnels - listeners);
+        publish(old, HOLDER_TUNNEL, tunnels);
+        publish(old, HOLDER_LISTENER, listeners);
+    }
+}
+
 static void free_parts(struct generation *generation)
 {
+    for (enum generation_holder holder = 0; holder < HOLDERS; holder++)
+        publish(generation, holder, 0);
+    generation->holders->workers--;
     for (uint32_t i = 0; generation->upstream.backends && i < generation->config->backend_count;
          i++)
         backend_fini(&generation->upstream.backends[i]);

@@ -28,7 +28,7 @@ static void free_if_unused(struct proxy_listener *listener)
     if (listener->socket_count > 0 || listener->clients > 0)
         return;
     LINK_FIND_AND_REMOVE(listener, &listener->proxy->listeners);
-    generation_release(listener->generation);
+    generation_release_for(listener->generation, HOLDER_LISTENER);
     free(listener);
 }
 
@@ -37,7 +37,7 @@ static void count_clients(struct proxy_listener *listener, int change)
     listener->clients += (uint32_t)change;
     if (listener->proxy->spread)
         spread_count(listener->proxy->spread, listener->id, change);
-    stats_set(&listener->counts->connections, listener->clients);
+    stats_add(&listener->counts->connections, (uint64_t)change); // a retired one may share it
 }
 
 void proxy_listener_add_client(struct proxy_listener *listener)
@@ -72,10 +72,11 @@ static bool deny(struct proxy_listener *listener, struct connection *connection,
 {
     const struct generation *generation = listener->generation;
     struct connection_record record = {.refusal = REFUSAL_DENIED,
+                                       .terms = terms_of(listener),
                                        .began_ns = transport_now_ns(listener->proxy->transport)};
     record.client = transport_address_ip(peer, &record.port);
-    record.route = router_find_connection(generation->router, NULL, proxy_listener_index(listener),
-                                          &record.client);
+    record.route = route_name(router_find_connection(
+        generation->router, NULL, proxy_listener_index(listener), &record.client));
     if (!record.route)
         return false;
     observe_connection(listener, &record);
@@ -89,7 +90,7 @@ void proxy_listener_start_protocol(struct proxy_listener *listener, struct conne
 {
     if (listener->config->protocol == CONFIG_STREAM_TCP && deny(listener, connection, peer))
         return;
-    const struct tcp_protocol *protocol = tcp_protocol_of(listener->config);
+    const struct tcp_protocol *protocol = tcp_protocol_of(listener->config->protocol);
     if (protocol->read) {
         preread_start(protocol, listener, connection, peer, destination);
         return;
@@ -115,11 +116,40 @@ bool proxy_listener_expects_header(const struct config_listener *listener,
            ip_prefixes_contain(listener->proxies, listener->proxy_count, address);
 }
 
+struct config_peer proxy_local_peer(struct connection *connection)
+{
+    const struct transport_address address = transport_local_address(connection);
+    struct config_peer local;
+    local.address = transport_address_ip(&address, &local.port);
+    return local;
+}
+
+// Like the kernel, this prefers the exact address, then 0.0.0.0, and then ::.
+struct proxy_listener *proxy_listener_at(const struct proxy *proxy, const struct config_peer *local)
+{
+    const struct ip_address any = {.bytes = {0}};
+    const struct ip_address choices[] = {
+        local->address, ip_is_v4(&local->address) ? ip_from_v4(any.bytes) : any, any};
+    const struct generation *generation = proxy->generation;
+    for (size_t choice = 0; local->port != 0 && choice < COUNT_OF(choices); choice++) {
+        for (uint32_t i = 0; i < generation->config->listener_count; i++) {
+            const struct config_endpoint *address = &generation->config->listeners[i].address;
+            if (address->port == local->port && ip_equal(&address->address, &choices[choice]))
+                return generation->listeners[i];
+        }
+    }
+    return NULL;
+}
+
 static void accepted(struct listener *acceptor, void *context, struct connection *connection,
                      const struct transport_address *peer)
 {
     struct proxy_listener *listener = context;
-    const struct destination destination = {.socket = connection};
+    if (listener->retired_ns) {
+        const struct config_peer local = proxy_local_peer(connection);
+        struct proxy_listener *heir = proxy_listener_at(listener->proxy, &local);
+        listener = heir ? heir : listener;
+    }
     upstream_pool_make_room(&listener->proxy->upstream);
     if (ban_refuse_connection(listener, connection, peer))
         return;
@@ -138,7 +168,10 @@ static void accepted(struct listener *acceptor, void *context, struct connection
     }
     uint16_t port;
     const struct ip_address address = transport_address_ip(peer, &port);
-    if (proxy_listener_expects_header(listener->config, &address))
+    const struct destination destination = {
+        .socket = connection,
+        .has_proxy_header = proxy_listener_expects_header(listener->config, &address)};
+    if (destination.has_proxy_header)
         preread_start(&tcp_proxy_header, listener, connection, peer, &destination);
     else
         proxy_listener_start_protocol(listener, connection, peer, &destination);
@@ -152,7 +185,8 @@ static void refused(struct listener *acceptor, void *context)
 static bool divert(void *context, int fd)
 {
     const struct proxy_listener *listener = context;
-    return listener->proxy->spread && spread_hand_off(listener->proxy->spread, listener->id, fd);
+    return listener->proxy->spread && !listener->retired_ns &&
+           spread_hand_off(listener->proxy->spread, listener->id, fd);
 }
 
 static const struct listener_user acceptor_user = {
@@ -185,7 +219,8 @@ static void close_listener(struct proxy_listener *listener)
 {
     for (uint32_t i = 0; i < listener->socket_count; i++) {
         listener_close(listener->sockets[i].acceptor);
-        close(listener->sockets[i].fd);
+        if (listener->sockets[i].fd >= 0)
+            close(listener->sockets[i].fd);
     }
     close_udp(listener);
     listener->socket_count = 0;
@@ -206,23 +241,49 @@ static struct proxy_listener *take_over(struct generation *before,
     return NULL;
 }
 
-void proxy_listeners_close(struct generation *generation)
+void proxy_listeners_close(struct proxy *proxy)
 {
-    for (uint32_t i = 0; i < generation->config->listener_count; i++) {
-        struct proxy_listener *listener = generation->listeners[i];
-        generation->listeners[i] = NULL;
-        if (listener)
-            close_listener(listener);
+    for (struct proxy_listener *listener = proxy->listeners, *next; listener; listener = next) {
+        next = listener->next;
+        if (!listener->retired_ns)
+            listener->generation->listeners[proxy_listener_index(listener)] = NULL;
+        close_listener(listener);
     }
 }
 
-void proxy_listeners_adopt(struct proxy *proxy, struct generation *generation)
+void proxy_listeners_expire(struct proxy *proxy)
 {
-    struct generation *before = proxy->generation;
+    for (struct proxy_listener *listener = proxy->listeners, *next; listener; listener = next) {
+        uint64_t end_ns = listener->retired_ns + LISTENER_GRACE_NS;
+        next = listener->next;
+        if (!listener->retired_ns || listener->socket_count == 0)
+            continue;
+        // The connections must have been reviewed after the end, or they would stay open.
+        if (proxy->sweep.began_ns >= end_ns)
+            close_listener(listener);
+        else
+            sweep_again_at(proxy, end_ns);
+    }
+}
+
+// The listener stays for its grace period, because other workers may still hand sockets to it.
+static void retire(struct proxy_listener *listener)
+{
+    listener->retired_ns = transport_now_ns(listener->proxy->transport);
+    close_udp(listener);
+    for (uint32_t i = 0; i < listener->socket_count; i++) {
+        listener->sockets[i].fd = -1;
+        listener_retire(listener->sockets[i].acceptor);
+    }
+}
+
+void proxy_listeners_adopt(struct proxy *proxy, struct generation *before)
+{
+    struct generation *generation = proxy->generation;
     for (uint32_t i = 0; i < generation->config->listener_count; i++) {
         const struct config_listener *config = &generation->config->listeners[i];
         struct proxy_listener *listener = generation->listeners[i];
-        generation_acquire(generation);
+        generation_acquire_for(generation, HOLDER_LISTENER);
         if (listener) {
             listener->proxy = proxy;
             listener->id = proxy->spread ? ++proxy->spread->last_listener : 0;
@@ -236,14 +297,14 @@ void proxy_listeners_adopt(struct proxy *proxy, struct generation *generation)
             listener = take_over(before, &config->address);
             CHECK(listener);
             generation->listeners[i] = listener;
-            stats_set(&listener->counts->connections, 0); // the listener may have been renamed
-            generation_release(listener->generation);
+            stats_add(&listener->counts->connections, 0 - (uint64_t)listener->clients);
+            generation_release_for(listener->generation, HOLDER_LISTENER);
         }
         listener->generation = generation;
         listener->config = config;
         uint32_t slot = generation->placement->slots[LEDGER_LISTENER][i];
         listener->counts = &generation->counters->listeners[slot];
-        count_clients(listener, 0);
+        stats_add(&listener->counts->connections, listener->clients); // it may have been renamed
         if (config_listener_has_udp(config))
             udp_protocol()->adopt_listener(listener, generation->udp_sockets[i]);
         else
@@ -254,6 +315,10 @@ void proxy_listeners_adopt(struct proxy *proxy, struct generation *generation)
         for (uint32_t j = 0; j < listener->socket_count; j++)
             listener_defer(listener->sockets[j].acceptor, config->protocol != CONFIG_STREAM_TCP);
     }
-    if (before)
-        proxy_listeners_close(before);
+    for (uint32_t i = 0; before && i < before->config->listener_count; i++) {
+        struct proxy_listener *listener = before->listeners[i];
+        before->listeners[i] = NULL;
+        if (listener)
+            retire(listener);
+    }
 }

@@ -11,7 +11,6 @@ struct mux_request {
     struct client *client;
     const struct mux_ops *ops;
     void *stream;
-    struct generation *generation; // one reference
     struct piece head;
     struct piece original_path; // see client_normalize_path()
     struct timer body_timer;    // runs while `peeks`, or while the exchange waits for the body
@@ -39,7 +38,7 @@ static void free_request(struct mux_request *request)
     piece_drop(proxy->scratch.buffers, &request->original_path);
     piece_drop(proxy->scratch.buffers, &request->head);
     piece_drop(proxy->scratch.buffers, &request->fields.many);
-    generation_release(request->generation);
+    generation_release(generation_of(&request->exchange));
     proxy->requests--;
     buffers_free(proxy->scratch.buffers, request, sizeof(*request));
 }
@@ -226,7 +225,8 @@ static void become_tunnel(struct exchange *exchange, struct piece rest)
         piece_drop(scratch_of(client)->buffers, &rest);
     const struct tunnel_upgrade upgrade = {
         .listener = client->listener,
-        .generation = request->generation,
+        .terms = client->terms,
+        .carrier = client->connection,
         .exchange = exchange,
         .client = request->ops->to_connection(request->stream),
         .to_client = rest,
@@ -259,6 +259,7 @@ static const struct downstream_ops downstream_ops = {
     .send_serialized = send_serialized,
     .send_body = send_body,
     .upgrade = become_tunnel,
+    .bind_newest = client_bind_newest,
     .close = close_stream,
 };
 
@@ -275,17 +276,11 @@ static struct span host_of(const struct http_message *request)
 // 9113 section 9.1.1). The authority of a plain CONNECT is no origin of ours.
 static bool is_misdirected(const struct mux_request *request)
 {
-    struct client *client = request->client;
-    const struct config_listener_tls *tls = &client->listener->config->tls;
+    const struct client *client = request->client;
     const struct http_message *message = &request->exchange.stream.request;
-    if (tls->certificate_count == 0)
-        return false;
-    if (tls->client == CONFIG_CLIENT_CERTIFICATE_REQUIRED &&
-        !request->ops->has_certificate(client)) {
-        codec_of(client)->drain(client); // it is older than the rule
-        return true;
-    }
-    return message->method != HTTP_CONNECT && !request->ops->covers_host(client, host_of(message));
+    return client->terms.verdict == TERMS_BROKEN ||
+           (message->method != HTTP_CONNECT &&
+            !request->ops->covers_host(client, host_of(message)));
 }
 
 static enum refusal check_request(struct mux_request *request, const struct field_head *head)
@@ -306,7 +301,8 @@ static enum refusal check_request(struct mux_request *request, const struct fiel
     refusal = client_normalize_path(client, stream, &request->original_path);
     if (refusal == REFUSAL_NONE && ban_is_active(client->listener->proxy))
         refusal = client_check_bans(client, stream);
-    if (client->closes || client->listener->proxy->node_drained)
+    if (client->closes || client->listener->proxy->node_drained ||
+        client->terms.verdict >= TERMS_DRAINING)
         codec_of(client)->drain(client);
     return refusal == REFUSAL_NONE && is_misdirected(request) ? REFUSAL_MISDIRECTED : refusal;
 }
@@ -348,8 +344,7 @@ void mux_request_begin(struct client *client, const struct mux_ops *ops, void *s
     exchange_init(exchange, &downstream_ops, &client->origin, now_of(client));
     http_message_init(&exchange->stream.request, proxy->fields, HTTP1_FIELDS_MAX);
     request->fields.many.buffer = NULL;
-    request->generation =
-        client_bind(client, exchange, head->text.buffer ? piece_span(&head->text) : span_of("", 0));
+    client_bind(client, exchange, head->text.buffer ? piece_span(&head->text) : span_of("", 0));
     exchange->stream.peer.describe = ops->describe;
     exchange->stream.peer.text.data =
         memcpy(request->address_text, client->address_text, sizeof(request->address_text));
@@ -387,6 +382,11 @@ void mux_request_end_if_banned(struct mux_request *request)
         mux_request_abort(request, refusal);
 }
 
+struct exchange *mux_request_exchange(struct mux_request *request)
+{
+    return &request->exchange;
+}
+
 void mux_request_show(const struct mux_request *request, struct proxy_client_view *view)
 {
     view->state = request             ? exchange_state(&request->exchange)
@@ -396,5 +396,5 @@ void mux_request_show(const struct mux_request *request, struct proxy_client_vie
         return;
     const struct http_stream *stream = &request->exchange.stream;
     view->request_age_ns = now_of(request->client) - stream->times.began_ns;
-    show_names(view, stream->route, stream->backend, stream->attempt->server);
+    show_names(view, route_name(stream->route), stream->backend, stream->attempt->server);
 }

@@ -31,7 +31,6 @@ struct mux_ops {
     void (*release)(void *stream, enum mux_end end);
     struct connection *(*to_connection)(void *stream); // NULL: the codec has no tunnels
 
-    bool (*has_certificate)(const struct client *client);
     bool (*covers_host)(const struct client *client, struct span host);
     bool (*describe)(const struct http_peer *peer, enum http_peer_property property, char *out,
                      size_t size);
@@ -53,6 +52,8 @@ void mux_request_receive(struct mux_request *request, const struct body_slice *s
 void mux_request_flow(struct mux_request *request);
 void mux_request_abort(struct mux_request *request, enum refusal reason);
 void mux_request_end_if_banned(struct mux_request *request);
+
+struct exchange *mux_request_exchange(struct mux_request *request);
 
 // Completes a view that has `streams` with the state of a connection's oldest request, or NULL.
 void mux_request_show(const struct mux_request *request, struct proxy_client_view *view);

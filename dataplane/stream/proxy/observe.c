@@ -30,7 +30,7 @@ void observe_connection(const struct proxy_listener *listener,
     if (!listener->generation->config->stream.access_log.format)
         return;
     const struct config_listener *config = listener->config;
-    const struct tcp_protocol *protocol = tcp_protocol_of(config);
+    const struct tcp_protocol *protocol = tcp_protocol_of(record->terms.protocol);
     uint64_t now_ns = transport_now_ns(listener->proxy->transport);
     struct access_facts facts = {
         .ended_ns = now_ns,
@@ -42,9 +42,9 @@ void observe_connection(const struct proxy_listener *listener,
         .client = record->client,
         .port = record->port,
         .refusal = (uint8_t)record->refusal,
-        .protocol = (uint8_t)(record->upgraded ? ACCESS_UPGRADED : config->protocol),
+        .protocol = (uint8_t)(record->upgraded ? ACCESS_UPGRADED : record->terms.protocol),
         .tries = (uint8_t)record->tries,
-        .encrypted = config->tls.certificate_count > 0 || config->protocol == CONFIG_STREAM_TLS,
+        .encrypted = record->terms.has_tls || record->terms.protocol == CONFIG_STREAM_TLS,
     };
     if (protocol->negotiates_tls)
         facts.encrypted = record->encrypted;
@@ -52,7 +52,7 @@ void observe_connection(const struct proxy_listener *listener,
     struct span texts[ACCESS_TEXTS] = {
         [ACCESS_HOST] = span_of_string(record->name),
         [ACCESS_LISTENER] = span_of_string(config->name),
-        [ACCESS_ROUTE] = span_of_string(record->route ? record->route->name : NULL),
+        [ACCESS_ROUTE] = span_of_string(record->route),
         [ACCESS_BACKEND] = span_of_string(record->backend ? record->backend->config->name : NULL),
         [ACCESS_SERVER] = span_of_string(record->server ? record->server->config->name : NULL),
         [ACCESS_RATE_LIMIT] = span_of_string(record->rate_limit),

@@ -18,6 +18,7 @@ void preread_free(struct preread *preread)
 
 void preread_observe(const struct preread *preread, struct connection_record record)
 {
+    record.terms = preread->terms;
     record.began_ns = preread->opened_ns;
     record.received_bytes = preread->received.size;
     record.encrypted = preread->has_tls;
@@ -65,6 +66,25 @@ void preread_start_tls(struct preread *preread)
     connection_expire(transport, plain, until_ns);
 }
 
+// Returns false if it has ended the preread.
+static bool review(struct preread *preread)
+{
+    if (terms_are_due(preread->listener->proxy, &preread->terms))
+        terms_review(&preread->listener, &preread->terms, &preread->destination,
+                     preread->connection);
+    if (preread->terms.verdict != TERMS_BROKEN)
+        return true;
+    preread_refuse(preread, REFUSAL_MISDIRECTED, NULL);
+    return false;
+}
+
+void preread_sweep(struct proxy *proxy, uint32_t number)
+{
+    struct preread *preread = pool_at(&proxy->prereads, number);
+    if (preread->connection)
+        review(preread);
+}
+
 static void received(struct connection *connection, struct piece piece)
 {
     struct preread *preread = connection->context;
@@ -76,7 +96,8 @@ static void received(struct connection *connection, struct piece piece)
         preread_refuse(preread, REFUSAL_NO_MEMORY, NULL);
         return;
     }
-    preread->protocol->read(preread);
+    if (review(preread))
+        preread->protocol->read(preread);
 }
 
 static void finished(struct connection *connection)
@@ -93,7 +114,7 @@ static void failed(struct connection *connection, enum connection_fault fault)
 static void expired(struct connection *connection)
 {
     struct preread *preread = connection->context;
-    if (!preread->protocol->expired || !preread->protocol->expired(preread))
+    if (review(preread) && (!preread->protocol->expired || !preread->protocol->expired(preread)))
         preread_refuse(preread, REFUSAL_HEAD_LATE, NULL);
 }
 
@@ -125,6 +146,7 @@ void preread_start(const struct tcp_protocol *protocol, struct proxy_listener *l
                                 .connection = connection,
                                 .peer = *peer,
                                 .destination = *destination,
+                                .terms = terms_of(listener),
                                 .opened_ns = transport_now_ns(proxy->transport),
                                 .protocol = protocol};
     proxy_listener_add_client(listener);

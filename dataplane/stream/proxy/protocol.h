@@ -4,7 +4,9 @@
 #pragma once
 
 #include "dataplane/stream/filter/service.h"
-#include "dataplane/stream/proxy/proxy_priv.h"
+#include "dataplane/stream/proxy/terms.h"
+
+struct tunnel_session;
 
 // A connection whose protocol has not yet decided where it goes.
 struct preread {
@@ -13,6 +15,7 @@ struct preread {
     struct connection *connection;
     struct transport_address peer;
     struct destination destination;
+    struct terms terms;
     uint64_t opened_ns;
     struct piece received; // all so far; `buffer` is NULL if nothing has arrived
     bool has_tls;          // `connection` is the plain side of TLS
@@ -24,13 +27,22 @@ struct tcp_protocol {
     // Runs whenever bytes have arrived. It returns to wait for more, or ends the preread. NULL: the
     // protocol has no preread.
     void (*read)(struct preread *preread);
+    // Returns the backend of a tunnel under the listener's configuration, or CONFIG_NONE. `name` is
+    // as for router_find_connection(). `*route` becomes the route that matches, or NULL.
+    uint32_t (*route)(const struct proxy_listener *listener, const char *name,
+                      const struct ip_address *client, const struct tunnel_session *session,
+                      const struct config_http_route **route);
     // Optional. Runs at `header-timeout`, and returns true if it has ended the preread.
     bool (*expired)(struct preread *preread);
     const struct service_view *views; // optional
 };
 
 extern const struct tcp_protocol tcp_proxy_header; // precedes the listener's protocol
-const struct tcp_protocol *tcp_protocol_of(const struct config_listener *listener);
+const struct tcp_protocol *tcp_protocol_of(enum config_stream_protocol protocol);
+// The `route` of a protocol that knows a connection by its address and its SNI name.
+uint32_t tcp_route_by_name(const struct proxy_listener *listener, const char *name,
+                           const struct ip_address *client, const struct tunnel_session *session,
+                           const struct config_http_route **route);
 
 // preread.c
 

@@ -4,6 +4,7 @@
 
 #include "dataplane/stream/cache/cache.h"
 #include "dataplane/stream/proxy/proxy_priv.h"
+#include "dataplane/stream/upstream/heir.h"
 #include "dataplane/stream/upstream/reset.h"
 
 enum error proxy_create(struct transport *transport, const struct proxy_options *options,
@@ -62,6 +63,7 @@ void proxy_destroy(struct proxy *proxy)
     http2_worker_destroy(proxy->http2);
     http2_clients_destroy(proxy);
     tunnels_destroy(proxy);
+    stand_ins_destroy(&proxy->upstream);
     // Connections that were cut off still had some.
     while (proxy->listeners) {
         struct proxy_listener *listener = proxy->listeners;
@@ -135,10 +137,9 @@ bool proxy_drain(struct proxy *proxy)
     proxy->draining = true;
     proxy_take_handoffs(proxy);
     preconnect_stop(&proxy->upstream);
-    if (generation) {
-        proxy_listeners_close(generation);
+    proxy_listeners_close(proxy);
+    if (generation)
         backend_set_drop_idle(&generation->upstream);
-    }
     return proxy_connections(proxy) > 0;
 }
 
@@ -151,19 +152,32 @@ bool proxy_finish(struct proxy *proxy)
     return proxy_connections(proxy) > 0;
 }
 
+struct reset {
+    struct backend_set *newest;
+    const char *backend, *server;
+    uint64_t count;
+};
+
+static void reset_set(struct backend_set *set, void *context)
+{
+    struct reset *reset = context;
+    if (reset->backend)
+        reset->count += backend_set_reset_named(set, reset->backend, reset->server);
+    else
+        backend_set_reset_unusable(set, reset->newest);
+}
+
 uint64_t proxy_reset_connections(struct proxy *proxy, const char *backend, const char *server)
 {
-    uint64_t count = 0;
+    struct reset reset = {&proxy->generation->upstream, backend, server, 0};
     for (struct generation *generation = proxy->generations, *next; generation; generation = next) {
         generation_acquire(generation);
-        if (backend)
-            count += backend_set_reset_named(&generation->upstream, backend, server);
-        else
-            backend_set_reset_unusable(&generation->upstream, &proxy->generation->upstream);
+        reset_set(&generation->upstream, &reset);
         next = generation->next;
         generation_release(generation);
     }
-    return count;
+    stand_ins_visit(&proxy->upstream, reset_set, &reset);
+    return reset.count;
 }
 
 void proxy_adopt(struct proxy *proxy, struct generation *generation)
@@ -171,13 +185,15 @@ void proxy_adopt(struct proxy *proxy, struct generation *generation)
     struct generation *before = proxy->generation;
     generation_acquire(generation);
     generation_attach(generation, proxy);
-    proxy_listeners_adopt(proxy, generation);
     backend_set_adopt(&generation->upstream, before ? &before->upstream : NULL,
                       transport_now_ns(proxy->transport));
     proxy->generation = generation;
-    if (before)
-        generation_release(before);
     preconnect_start(&proxy->upstream, &generation->upstream);
+    proxy_listeners_adopt(proxy, before);
+    if (before) {
+        sweep_start(proxy);
+        generation_release(before);
+    }
     for (uint32_t i = 0; i < generation->config->backend_count; i++)
         dispatch_serve_queue(&generation->upstream.backends[i], transport_now_ns(proxy->transport));
     transport_wake(proxy->transport); // for the requests that have left a queue

@@ -2,13 +2,14 @@
 // and brings back the response.
 //
 // What it does follows from a generation, which the main thread makes of a configuration, one for
-// each worker, and which the worker adopts between two turns. Exchanges end under the generation
-// that they began in.
+// each worker, and which the worker adopts between two turns. An exchange keeps its generation
+// until its response has begun, and may then migrate to the newest one.
 #pragma once
 
 #include "base/config/model/model.h"
 #include "dataplane/stream/observe/ledger.h"
 #include "dataplane/stream/proxy/compiled.h"
+#include "dataplane/stream/proxy/holders.h"
 #include "dataplane/stream/upstream/backend.h"
 
 struct bans;
@@ -58,6 +59,7 @@ struct generation_parts {
     const struct proxy_names *names;
     const struct stream_counters *counters; // the worker's
     struct placement *placement;            // which of them are whose
+    struct generation_holders *holders;
     struct backend_node *backend_node;
     uint32_t worker;
     const struct generation *first; // that of worker 0, which itself passes NULL
@@ -78,6 +80,10 @@ bool proxy_poll(struct proxy *proxy);
 // Takes the connections that other workers have handed off, and returns true if there were any.
 // The worker calls it in every iteration.
 bool proxy_take_handoffs(struct proxy *proxy);
+
+// Applies the last reload to the open connections, a slice in each call. The worker calls it in
+// every iteration.
+void proxy_sweep(struct proxy *proxy);
 
 // Ends the tunnels and the requests in progress of banned clients, a slice in each call. The worker
 // calls it in every iteration, and sets `restarts` after the bans have changed.
@@ -120,6 +126,10 @@ void proxy_show(const struct proxy *proxy, struct proxy_page *page);
 // These enumerate the protocols of listeners. The result is NULL if one has no views.
 uint32_t proxy_protocol_count(void);
 const struct service_view *proxy_protocol_views(uint32_t index);
+
+// Updates the struct generation_holders of the replaced generations. The worker calls it in every
+// iteration.
+void proxy_publish_holders(struct proxy *proxy);
 
 // Returns the number of open connections, to clients and to servers.
 uint32_t proxy_connections(const struct proxy *proxy);

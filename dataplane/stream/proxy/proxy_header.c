@@ -22,6 +22,7 @@ static void read_header(struct preread *preread)
         preread->destination =
             (struct destination){.address = header.service,
                                  .port = header.service_port,
+                                 .has_proxy_header = true,
                                  .via_trusted = trust_is_proxy(preread->listener->config, &sender)};
     }
     struct proxy_listener *listener = preread->listener;

@@ -2,6 +2,8 @@
 // connection (preread, HTTP/1 and tunnel).
 #pragma once
 
+#include "base/config/features/access/access.h"
+#include "base/containers/container.h"
 #include "base/containers/pool.h"
 #include "base/transport/tls.h"
 #include "dataplane/ban/bans.h"
@@ -17,8 +19,37 @@
 #include "dataplane/stream/route/route.h"
 #include "dataplane/stream/upstream/backend.h"
 
+// How long the connections of a removed listener may still start requests, under its last
+// configuration. Requests that were on their way at the reload arrive within this time.
+#define LISTENER_GRACE_NS (3 * NANOSECONDS_PER_SECOND)
+
+enum terms_verdict {
+    TERMS_MET,
+    TERMS_PENDING,  // it needs another review, such as after its TLS handshake
+    TERMS_DRAINING, // it closes after its next response, or gets GOAWAY
+    TERMS_BROKEN,   // it also starts no new work
+};
+
+// See terms.h. It is packed because every idle connection has one.
+struct __attribute__((packed)) terms {
+    uint32_t end_s;       // the monotonic time at which it is closed; 0: never
+    uint8_t verdict;      // enum terms_verdict
+    uint8_t protocol : 7; // enum config_stream_protocol: its listener's, when it was admitted
+    bool has_tls : 1;     // that listener terminated TLS
+};
+
+// See sweep.c.
+struct sweep {
+    uint32_t places, position, left; // in the pools of connections
+    bool follows_reload;             // a connection that met its terms may not be reviewed yet
+    uint64_t began_ns;
+    uint64_t next_ns; // when the next sweep is due; UINT64_MAX: none is
+    uint64_t interval_ns;
+    struct timer timer;
+};
+
 struct proxy_socket {
-    int fd; // owned
+    int fd; // owned; -1 once the acceptor has it
     struct listener *acceptor;
 };
 
@@ -33,6 +64,7 @@ struct proxy_listener {
     uint32_t id;                    // the same on all workers, which adopt listeners in one order
     struct listener_counts *counts; // the counters of its current name
     void *udp_state;                // NULL: it has no UDP port
+    uint64_t retired_ns;            // when a reload removed its address; 0: none has
     uint32_t socket_count;          // 0: the listener is closed
     struct proxy_socket sockets[];
 };
@@ -50,6 +82,9 @@ struct generation {
     struct proxy *proxy;                   // that has adopted it
     struct generation *next;               // of the proxy's
     struct error_page_lender *error_pages; // owned
+    struct generation_holders *holders;    // borrowed
+    uint32_t held[HOLDERS];                // references of each kind, except HOLDER_REQUEST
+    uint32_t published[HOLDERS];           // this worker's part of `holders`
     struct filter_env env;
     struct exchange_env exchanges;
 };
@@ -69,6 +104,7 @@ struct proxy {
     struct random random;
     struct ban_reader *bans; // NULL: no client is ever banned
     uint32_t ban_sweep_left; // pool positions that proxy_sweep_banned() has yet to visit
+    struct sweep sweep;
     struct upstream_pool upstream;
     uint8_t expansions[EXPANSIONS_SIZE];      // see struct filter_env
     uint8_t response_text[BUFFER_LARGE_SIZE]; // the headers that a multiplexed stream is sending
@@ -103,6 +139,26 @@ static inline void generation_release(struct generation *generation)
     backend_set_release(&generation->upstream);
 }
 
+static inline void generation_acquire_for(struct generation *generation,
+                                          enum generation_holder holder)
+{
+    generation->held[holder]++;
+    generation_acquire(generation);
+}
+
+static inline void generation_release_for(struct generation *generation,
+                                          enum generation_holder holder)
+{
+    generation->held[holder]--;
+    generation_release(generation);
+}
+
+// Returns the generation to which a client's exchange has a reference.
+static inline struct generation *generation_of(const struct exchange *exchange)
+{
+    return CONTAINER_OF(exchange->env->backends, struct generation, upstream);
+}
+
 // listener.c
 
 static inline uint32_t proxy_listener_index(const struct proxy_listener *listener)
@@ -128,9 +184,31 @@ void proxy_listener_refuse(struct proxy_listener *listener, struct connection *c
 void proxy_listener_start_protocol(struct proxy_listener *listener, struct connection *connection,
                                    const struct transport_address *peer,
                                    const struct destination *destination);
-void proxy_listeners_adopt(struct proxy *proxy,
-                           struct generation *generation); // from proxy->generation
-void proxy_listeners_close(struct generation *generation); // stops accepting
+// Returns the open listener that would accept a connection to `local`, or NULL.
+struct proxy_listener *proxy_listener_at(const struct proxy *proxy,
+                                         const struct config_peer *local);
+// Returns the address at which a connection over a socket has arrived.
+struct config_peer proxy_local_peer(struct connection *connection);
+// Gives the proxy's generation the listeners of `before`, which may be NULL, and retires the rest.
+void proxy_listeners_adopt(struct proxy *proxy, struct generation *before);
+// Closes the retired listeners whose grace period is over.
+void proxy_listeners_expire(struct proxy *proxy);
+void proxy_listeners_close(struct proxy *proxy); // stops accepting
+
+// sweep.c
+
+void sweep_start(struct proxy *proxy); // after a reload
+// During a sweep: asks for another one at a time.
+void sweep_again_at(struct proxy *proxy, uint64_t at_ns);
+// During a sweep: returns true if a connection must be closed now. Otherwise it plans the sweep
+// that the connection's terms need.
+bool sweep_has_expired(struct proxy *proxy, const struct terms *terms);
+
+// What a sweep does with each kind of connection. `number` is a position in its pool, which may be
+// free.
+void client_sweep(struct proxy *proxy, uint32_t number);
+void preread_sweep(struct proxy *proxy, uint32_t number);
+void tunnel_sweep(struct proxy *proxy, uint32_t number);
 
 // downstream_http1.c
 
@@ -157,6 +235,11 @@ void http2_clients_destroy(struct proxy *proxy); // after http2_worker_destroy()
 // Gives the generation's backends and servers their slots of the statistics.
 void observe_place(struct generation *generation);
 
+static inline const char *route_name(const struct config_http_route *route)
+{
+    return route ? route->name : NULL;
+}
+
 #define LOGIN_NAMES_MAX 3U
 
 // What a client has logged in as, in the log fields that its protocol chooses.
@@ -170,6 +253,7 @@ struct login_names {
 // The access log record of a connection without a request: a tunnel, or a connection that failed.
 struct connection_record {
     enum refusal refusal; // how it ended
+    struct terms terms;
     struct ip_address client;
     uint16_t port;
     bool upgraded;
@@ -177,7 +261,7 @@ struct connection_record {
     uint64_t received_bytes, sent_bytes;
     const char *name;       // that its client asked for by TLS; NULL: none
     const char *rate_limit; // that refused it; NULL: none
-    const struct config_http_route *route;
+    const char *route;      // its name; NULL: none
     const struct backend *backend;
     const struct server *server;     // tried last
     const struct identity *identity; // of the request that was upgraded; NULL: none
@@ -206,9 +290,9 @@ bool tunnel_show(const struct proxy *proxy, uint32_t number, struct proxy_client
 // Fills in the listener and the TLS version, and the state during a handshake.
 void show_listener(struct proxy_client_view *view, const struct proxy_listener *listener,
                    const struct connection *connection);
-// Who has its request; NULL: nobody.
-void show_names(struct proxy_client_view *view, const struct config_http_route *route,
-                const struct backend *backend, const struct server *server);
+// Fills in the names of what has its request. Each may be NULL.
+void show_names(struct proxy_client_view *view, const char *route, const struct backend *backend,
+                const struct server *server);
 
 // preread.c
 
@@ -233,9 +317,10 @@ void tunnels_destroy(struct proxy *proxy);
 // An HTTP connection that becomes a tunnel.
 struct tunnel_upgrade {
     struct proxy_listener *listener;
-    struct generation *generation; // of the exchange
+    struct terms terms;
     struct exchange *exchange;
     struct connection *client;
+    struct connection *carrier; // the multiplexed connection of which `client` is a stream, or NULL
     struct piece to_client, to_server; // received ahead; `buffer` is NULL if there is nothing
     uint64_t requests, received_bytes, sent_bytes, opened_ns; // of the connection so far
 };

@@ -12,11 +12,11 @@ static void copy_name(char *to, const char *from)
     memcpy(to, from, CONFIG_NAME_SIZE);
 }
 
-void show_names(struct proxy_client_view *view, const struct config_http_route *route,
-                const struct backend *backend, const struct server *server)
+void show_names(struct proxy_client_view *view, const char *route, const struct backend *backend,
+                const struct server *server)
 {
     if (route)
-        copy_name(view->route, route->name);
+        copy_name(view->route, route);
     if (backend)
         copy_name(view->backend, backend->config->name);
     if (server)

@@ -6,13 +6,10 @@
 static void route_by_name(struct preread *preread, const char *name)
 {
     struct proxy_listener *listener = preread->listener;
-    const struct generation *generation = listener->generation;
     uint16_t port;
     const struct ip_address client = transport_address_ip(&preread->peer, &port);
-    const struct config_http_route *route =
-        router_find_connection(generation->router, name, proxy_listener_index(listener), &client);
-    uint32_t backend = route ? route->backend : listener->config->backend;
-    name = name ? name : "";
+    const struct config_http_route *route;
+    uint32_t backend = tcp_route_by_name(listener, name, &client, NULL, &route);
     if (backend == CONFIG_NONE) {
         preread_refuse(preread, route ? REFUSAL_DENIED : REFUSAL_NO_ROUTE, name);
         return;
@@ -53,5 +50,6 @@ static bool expired(struct preread *preread)
 
 const struct tcp_protocol tcp_tls_passthrough = {
     .read = read_hello,
+    .route = tcp_route_by_name,
     .expired = expired,
 };

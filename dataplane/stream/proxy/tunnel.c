@@ -1,38 +1,52 @@
 // Connections without HTTP: those of listeners that speak none, and what an upgrade made of one.
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/transport/client_hello.h"
 #include "dataplane/stream/filter/rate_limit/rate_limit.h"
 #include "dataplane/stream/proxy/protocol.h"
+#include "dataplane/stream/upstream/heir.h"
 
 struct tunnel {
     struct relay relay; // first
     struct proxy *proxy;
     struct proxy_listener *listener;
-    struct generation *generation; // one use
+    struct generation *generation; // one reference
+    struct terms terms;
     struct dispatch dispatch;
     struct connection *client;
+    struct config_peer carrier; // if `client` is a stream: its connection's local address
+    bool is_stream;
     struct upstream_origin origin;
-    struct connection *member; // while it is being established
+    struct connection *member;    // while it is being established
+    char route[CONFIG_NAME_SIZE]; // empty: none
     // Of an upgrade: what was before.
-    const struct config_http_route *route;
     struct identity *identity; // one reference, or NULL
     const char *authentication;
     uint64_t requests, received_bytes, sent_bytes;
     uint64_t opened_ns;
-    uint64_t began_ns, connected_ns; // the tunnel; the connection to its server
-    uint8_t refusal;                 // enum refusal, if no server was found
-    bool has_closed, was_reset;      // the client, while it had no server
-    const char *rate_limit;          // that refused it, or in a dry run would have
+    uint64_t began_ns, connected_ns;           // the tunnel; the connection to its server
+    uint8_t refusal;                           // enum refusal, if no server was found
+    bool has_closed, was_reset;                // the client, while it had no server
+    char rate_limit[CONFIG_NAME_SIZE];         // that refused it, or in a dry run would have
+    struct receipts *receipts;                 // owned; NULL: it has not been routed again
+    const struct config_listener *admitted_by; // of `generation`, until the tunnel is established
     struct rate_limit_held held;
     struct claim claim;
     struct tunnel_session *session;       // owned; NULL: the tunnel only relays
+    bool has_name;                        // false: the client is not known to use TLS
     char name[CLIENT_HELLO_NAME_MAX + 1]; // that the client asked for by TLS
 };
 
 size_t tunnel_size(void)
 {
     return sizeof(struct tunnel);
+}
+
+// `name` may be NULL.
+static void set_name(char to[static CONFIG_NAME_SIZE], const char *name)
+{
+    snprintf(to, CONFIG_NAME_SIZE, "%s", name ? name : "");
 }
 
 static enum refusal refusal_of(const struct tunnel *tunnel, enum relay_end how, uint32_t side,
@@ -63,6 +77,7 @@ static void observe(const struct tunnel *tunnel, enum refusal refusal)
         tunnel->listener,
         &(struct connection_record){
             .refusal = refusal,
+            .terms = tunnel->terms,
             .client = tunnel->origin.address,
             .port = tunnel->origin.port,
             .upgraded = tunnel->requests > 0,
@@ -96,13 +111,14 @@ static void ended(struct relay *relay, enum relay_end how, uint32_t side,
                                                                                : OUTCOME_SUCCESS);
     dispatch_fini(&tunnel->dispatch);
     rate_limiter_release(&tunnel->held);
+    free(tunnel->receipts);
     identity_release(tunnel->identity);
     if (tunnel->session)
         tunnel->session->ops->destroy(tunnel->session, transport_buffers(proxy->transport));
     claim_release(&proxy->claims, &tunnel->claim);
     proxy_listener_remove_client(tunnel->listener);
     tunnel->listener = NULL;
-    generation_release(tunnel->generation);
+    generation_release_for(tunnel->generation, HOLDER_TUNNEL);
     pool_release(&proxy->tunnels, pool_index(&proxy->tunnels, tunnel));
 }
 
@@ -121,10 +137,11 @@ static struct tunnel *create(struct proxy_listener *listener, struct generation 
         .proxy = proxy,
         .listener = listener,
         .generation = generation,
+        .terms = terms_of(listener),
         .opened_ns = transport_now_ns(proxy->transport),
         .began_ns = transport_now_ns(proxy->transport),
     };
-    generation_acquire(generation);
+    generation_acquire_for(generation, HOLDER_TUNNEL);
     proxy_listener_add_client(listener);
     return tunnel;
 }
@@ -303,7 +320,10 @@ static void watch_client(struct dispatch *dispatch)
         connection_watch(tunnel->client);
 }
 
+static bool reroute(struct dispatch *dispatch);
+
 static const struct dispatch_ops tunnel_ops = {
+    .reroute = reroute,
     .waiting = watch_client,
     .prepare = hash_client,
     .picked = connect_server,
@@ -315,12 +335,16 @@ static const struct dispatch_ops tunnel_ops = {
 static bool admit(struct tunnel *tunnel)
 {
     const struct rate_limit_subject subject = {.listener = tunnel->listener->config,
+                                               .receipts = tunnel->receipts,
                                                .client = &tunnel->origin.address,
                                                .host = span_of_string(tunnel->name)};
+    tunnel->admitted_by = subject.listener;
     struct rate_limit_verdict verdict;
     const struct rate_limiter limiter = rate_limiter_of(&tunnel->generation->env);
-    rate_limiter_admit(&limiter, &subject, tunnel->began_ns, &tunnel->held, &verdict);
-    tunnel->rate_limit = verdict.name;
+    rate_limiter_admit(&limiter, &subject, dispatch_now_ns(&tunnel->dispatch), &tunnel->held,
+                       &verdict);
+    if (verdict.name)
+        set_name(tunnel->rate_limit, verdict.name);
     return !verdict.refused;
 }
 
@@ -349,6 +373,7 @@ static struct tunnel *accept_client(struct proxy_listener *listener, struct conn
     }
     tunnel->origin.destination = *destination;
     tunnel->origin.address = transport_address_ip(peer, &tunnel->origin.port);
+    tunnel->has_name = name != NULL;
     if (name)
         snprintf(tunnel->name, sizeof(tunnel->name), "%s", name);
     tunnel->client = connection;
@@ -365,6 +390,101 @@ static void find_server(struct tunnel *tunnel, uint32_t backend)
         dispatch_select(&tunnel->dispatch);
     else
         refuse_client(&tunnel->dispatch, REFUSAL_RATE_LIMITED);
+}
+
+static void set_generation(struct tunnel *tunnel, struct generation *generation)
+{
+    struct generation *old = tunnel->generation;
+    tunnel->generation = generation;
+    generation_acquire_for(generation, HOLDER_TUNNEL);
+    generation_release_for(old, HOLDER_TUNNEL);
+}
+
+// The terms of a stream are those of its connection, which is reviewed as a client.
+static void review(struct tunnel *tunnel)
+{
+    if (!terms_are_due(tunnel->proxy, &tunnel->terms))
+        return;
+    if (!tunnel->is_stream) {
+        terms_review(&tunnel->listener, &tunnel->terms, &tunnel->origin.destination,
+                     tunnel->client);
+    } else {
+        terms_follow_listener(&tunnel->listener, &tunnel->terms, &tunnel->carrier);
+        terms_set_verdict(tunnel->proxy, &tunnel->terms, TERMS_MET);
+    }
+    tunnel->relay.counts = &tunnel->listener->counts;
+}
+
+// Returns false if out of memory, or of space for receipts.
+static bool issue_receipts(struct tunnel *tunnel)
+{
+    if (!tunnel->receipts && !(tunnel->receipts = calloc(1, sizeof(*tunnel->receipts))))
+        return false;
+    rate_limits_issue_receipts(rate_limiter_of(&tunnel->generation->env).limits,
+                               tunnel->admitted_by, &(struct rate_limit_pass){.route = NULL}, false,
+                               tunnel->receipts);
+    return !tunnel->receipts->has_overflowed;
+}
+
+// The tunnel passes the newest routes and limits, and keeps its time in the queue.
+static bool reroute(struct dispatch *dispatch)
+{
+    struct tunnel *tunnel = tunnel_of(dispatch);
+    review(tunnel);
+    struct proxy_listener *listener = tunnel->listener;
+    if (listener->retired_ns || tunnel->terms.verdict == TERMS_BROKEN)
+        return false;
+    const struct config_http_route *route = NULL;
+    uint32_t backend = tcp_protocol_of(listener->config->protocol)
+                           ->route(listener, tunnel->has_name ? tunnel->name : NULL,
+                                   &tunnel->origin.address, tunnel->session, &route);
+    struct backend_set *set = &listener->generation->upstream;
+    if (backend == CONFIG_NONE && route) {
+        set_name(tunnel->route, route->name);
+        refuse_client(dispatch, REFUSAL_DENIED);
+        return true;
+    }
+    if (backend == CONFIG_NONE || !dispatch_prefers(dispatch, &set->backends[backend]) ||
+        !issue_receipts(tunnel))
+        return false;
+    const uint64_t queued_ns = dispatch->waiter.entry.since_ns;
+    dispatch_fini(dispatch);
+    rate_limiter_release(&tunnel->held);
+    set_generation(tunnel, listener->generation);
+    *dispatch = (struct dispatch){.waiter.entry.since_ns = queued_ns};
+    dispatch_init(dispatch, &tunnel_ops, set, backend);
+    if (tunnel->session)
+        set_name(tunnel->route, route_name(route));
+    find_server(tunnel, backend);
+    return true;
+}
+
+// An established tunnel needs nothing of its configuration but its server.
+static void migrate(struct tunnel *tunnel)
+{
+    struct generation *newest = tunnel->proxy->generation;
+    struct server *server = tunnel->dispatch.attempt.server;
+    if (tunnel->generation == newest || !tunnel->relay.sides[0].connection || !server)
+        return;
+    struct server *heir = server_acquire_heir(server);
+    if (!heir)
+        return;
+    rate_limiter_keep(&tunnel->held);
+    dispatch_migrate(&tunnel->dispatch, heir, &newest->upstream);
+    backend_set_release(heir->backend->set);
+    set_generation(tunnel, newest);
+}
+
+void tunnel_sweep(struct proxy *proxy, uint32_t number)
+{
+    struct tunnel *tunnel = pool_at(&proxy->tunnels, number);
+    if (!tunnel->listener)
+        return;
+    review(tunnel);
+    if (sweep_has_expired(proxy, &tunnel->terms))
+        abort_tunnel(tunnel, REFUSAL_STOPPED);
+    else
+        migrate(tunnel);
 }
 
 void tunnel_open(struct proxy_listener *listener, struct connection *connection,
@@ -410,7 +530,7 @@ void tunnel_open_session(const struct preread *preread, const struct session_req
         return;
     }
     tunnel->session = request->session;
-    tunnel->route = request->route;
+    set_name(tunnel->route, route_name(request->route));
     tunnel->dispatch.attempt.last = request->server;
     if (!request->server)
         find_server(tunnel, request->backend);
@@ -422,7 +542,11 @@ void tunnels_destroy(struct proxy *proxy)
 {
     for (uint32_t number = 1; number <= proxy->tunnels.touched; number++) {
         struct tunnel *tunnel = pool_at(&proxy->tunnels, number);
-        if (tunnel->listener && tunnel->session)
+        if (!tunnel->listener)
+            continue;
+        rate_limiter_release(&tunnel->held);
+        free(tunnel->receipts);
+        if (tunnel->session)
             tunnel->session->ops->destroy(tunnel->session, NULL);
     }
 }
@@ -437,19 +561,27 @@ static uint64_t upgrade_idle_ns(const struct http_stream *stream)
 
 bool tunnel_upgrade(const struct tunnel_upgrade *upgrade)
 {
-    struct tunnel *tunnel = create(upgrade->listener, upgrade->generation);
+    struct generation *generation = generation_of(upgrade->exchange);
+    struct tunnel *tunnel = create(upgrade->listener, generation);
     if (!tunnel)
         return false;
     const struct http_stream *stream = &upgrade->exchange->stream;
     struct dispatch *dispatch = &tunnel->dispatch;
-    struct backend_set *set = &upgrade->generation->upstream;
+    struct backend_set *set = &generation->upstream;
     dispatch_init(dispatch, &tunnel_ops, set, (uint32_t)(stream->backend - set->backends));
     dispatch_set_backend(dispatch, upgrade->exchange->upstream.dispatch.backend);
     tunnel->relay.idle_ns = upgrade_idle_ns(stream);
     tunnel->client = upgrade->client;
     tunnel->origin.address = stream->client_address;
     tunnel->origin.port = stream->peer.port;
-    tunnel->route = stream->route;
+    tunnel->origin.destination = upgrade->exchange->origin->destination;
+    tunnel->terms = upgrade->terms;
+    if (tunnel->proxy->sweep.follows_reload) // the sweep may have passed this place
+        tunnel->terms.verdict = MAX(tunnel->terms.verdict, TERMS_PENDING);
+    tunnel->is_stream = upgrade->carrier != NULL;
+    if (tunnel->is_stream)
+        tunnel->carrier = proxy_local_peer(upgrade->carrier);
+    set_name(tunnel->route, route_name(stream->route));
     tunnel->identity = stream->identity ? identity_acquire(stream->identity) : NULL;
     tunnel->authentication = stream->authentication.result;
     tunnel->requests = upgrade->requests;
@@ -494,7 +626,7 @@ bool tunnel_show(const struct proxy *proxy, uint32_t number, struct proxy_client
     view->received_bytes = tunnel->received_bytes + sides[0].bytes;
     view->sent_bytes = tunnel->sent_bytes + sides[1].bytes;
     show_listener(view, tunnel->listener, tunnel->client);
-    if (tunnel->listener->config->protocol == CONFIG_STREAM_TLS)
+    if (tunnel->terms.protocol == CONFIG_STREAM_TLS)
         view->tls = "passed";
     show_names(view, tunnel->route, tunnel->dispatch.backend, tunnel->dispatch.attempt.server);
     return true;

@@ -178,6 +178,8 @@ void backend_fini(struct backend *backend)
         free(backend->groups[i].servers);
     }
     for (uint32_t i = 0; i < backend->server_count; i++) {
+        if (backend->servers[i].twin)
+            backend->servers[i].twin->twin = NULL;
         tls_session_cache_release(backend->servers[i].tls_sessions);
         shared_server_release(backend->servers[i].shared);
     }

@@ -53,6 +53,7 @@ struct server {
     struct timer sweep_timer;     // for the parked connections; see idle.c
     struct shared_server *shared; // one reference
     struct server_cell *cell;     // this worker's, in `shared`
+    struct server *twin;          // its stand-in, or a stand-in's original; or NULL. See heir.h
     uint32_t slot;                // of the statistics
     bool is_down;                 // by its health check
     bool held;                    // it stands by, or its health rules it out
@@ -254,6 +255,9 @@ static inline bool backend_rests(const struct backend *backend, uint64_t now_ns)
     return now_ns < breaker->admits_ns && verdict_of(breaker).state == BREAKER_OPEN &&
            backend->overall_limits.window_ns > 0;
 }
+
+// Returns true if any server is enabled, whatever its health is.
+bool backend_has_enabled(struct backend *backend, uint64_t now_ns);
 
 // Returns true if all servers that would get a request are at this worker's limits.
 bool backend_is_full(const struct backend *backend, uint64_t now_ns);

@@ -158,6 +158,16 @@ bool server_is_in_intake(struct server *server, struct intake intake, uint64_t n
            server_is_in_tier(server, intake.tier, now_ns);
 }
 
+bool backend_has_enabled(struct backend *backend, uint64_t now_ns)
+{
+    backend_refresh(backend, now_ns);
+    for (uint32_t i = 0; i < backend->server_count; i++) {
+        if (server_is_enabled(&backend->servers[i], now_ns))
+            return true;
+    }
+    return false;
+}
+
 bool backend_is_full(const struct backend *backend, uint64_t now_ns)
 {
     if (backend_rests(backend, now_ns))

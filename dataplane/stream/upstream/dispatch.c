@@ -90,50 +90,59 @@ static bool speaks_alike(const struct backend *one, const struct backend *other)
                config_backend_reaches_cgi(other->set->config, other->config);
 }
 
-// Returns the backend of that name in the newest configuration. Without one, the request stays with
-// its own, because the backend may only have been renamed. NULL: `reset-connections` forbids that.
-static struct backend *newest_backend(const struct dispatch *dispatch)
+// Returns true if the dispatch has yet to look at the newest configuration. A worker that drains
+// has none.
+static bool is_behind(const struct dispatch *dispatch)
 {
-    struct backend *own = dispatch->backend, *newest = own->cell->newest;
-    const struct backend_set *set = dispatch->set->pool->newest;
-    if (newest == own || (!newest && !set)) // without `set`, the worker is draining
-        return own;
-    if (!newest) // its connection settings may have changed
-        newest = backend_set_find(set, own->config->name, (uint32_t)(own - own->set->backends));
-    if (newest && speaks_alike(own, newest))
-        return newest;
-    return own->config->reset_connections >= CONFIG_RESET_DOWN_OR_REMOVED ? NULL : own;
+    const struct backend_set *newest = dispatch->set->pool->newest;
+    return newest && newest != dispatch->owners_set && newest != dispatch->declined_set;
 }
 
-// Moves a dispatch that is in no queue to newest_backend(). Returns false if there is none.
-static bool follow_reload(struct dispatch *dispatch)
+// Returns the backend of the same name in the newest configuration, or NULL.
+static struct backend *find_newest(const struct dispatch *dispatch)
 {
-    struct backend *newest = newest_backend(dispatch);
+    struct backend *own = dispatch->backend, *newest = own->cell->newest;
+    if (!newest) // its connection settings may have changed
+        newest = backend_set_find(dispatch->set->pool->newest, own->config->name,
+                                  (uint32_t)(own - own->set->backends));
+    return newest && speaks_alike(own, newest) ? newest : NULL;
+}
+
+// Moves a dispatch that is in no queue to its backend in the newest configuration.
+static void follow_reload(struct dispatch *dispatch, struct backend *newest)
+{
     struct attempt *attempt = &dispatch->attempt;
     if (newest == dispatch->backend)
-        return true;
-    if (!newest || newest->shared != dispatch->backend->shared)
+        return;
+    if (newest->shared != dispatch->backend->shared)
         decline_place(dispatch, false);
-    if (!newest)
-        return false;
     backend_leave(attempt, dispatch->set->pool->random, dispatch_now_ns(dispatch));
     attempt_renew(attempt);
     if (dispatch->set != dispatch->owners_set)
         attempt->last = NULL; // its configuration may be freed
     dispatch_set_backend(dispatch, newest);
-    return true;
+}
+
+bool dispatch_prefers(const struct dispatch *dispatch, struct backend *backend)
+{
+    return backend->shared != dispatch->backend->shared &&
+           (backend->config->fallback != CONFIG_NONE ||
+            backend_has_enabled(backend, dispatch_now_ns(dispatch)));
 }
 
 // Moves on to the fallback backend. Returns false if there is none.
 static bool fall_back(struct dispatch *dispatch)
 {
-    follow_reload(dispatch);
+    struct backend *newest = is_behind(dispatch) ? find_newest(dispatch) : NULL;
+    if (newest)
+        follow_reload(dispatch, newest);
     uint32_t fallback = dispatch->backend->config->fallback;
     if (fallback == CONFIG_NONE)
         return false;
     stats_add(&dispatch->backend->counts->fallbacks, 1);
     leave_backend(dispatch);
     dispatch->backend = &dispatch->set->backends[fallback];
+    dispatch->declined_set = NULL;
     attempt_restart(&dispatch->attempt);
     dispatch->waiter.entry.since_ns = 0;
     return true;
@@ -182,39 +191,67 @@ static void enqueue(struct dispatch *dispatch)
         fall_back_or_fail(dequeued(rejected), REFUSAL_SERVERS_FULL);
 }
 
+// These two return REFUSAL_NONE if the dispatch has got a server, a place in the queue or another
+// route. The owner may then be gone.
+
+static enum refusal select_from_backend(struct dispatch *dispatch)
+{
+    dispatch->ops->prepare(dispatch);
+    enum backend_verdict verdict =
+        backend_pick(dispatch->backend, &dispatch->attempt, dispatch->hash,
+                     dispatch->set->pool->random, dispatch_now_ns(dispatch));
+    decline_place(dispatch, verdict != BACKEND_FULL);
+    switch (verdict) {
+    case BACKEND_PICKED:
+        dispatch->waiter.entry.since_ns = 0;
+        dispatch->ops->picked(dispatch);
+        return REFUSAL_NONE;
+    case BACKEND_FULL:
+        if (dispatch->backend->config->waiting == 0)
+            return REFUSAL_SERVERS_FULL;
+        enqueue(dispatch);
+        return REFUSAL_NONE;
+    case BACKEND_DOWN:
+        return dispatch->attempt.tries > 0 ? (enum refusal)dispatch->failure : REFUSAL_NO_SERVER;
+    case BACKEND_OPEN:
+        break;
+    }
+    return REFUSAL_OVERALL_BREAKER;
+}
+
+static enum refusal select_after_reload(struct dispatch *dispatch)
+{
+    struct backend *newest = find_newest(dispatch);
+    if (newest && backend_has_enabled(newest, dispatch_now_ns(dispatch))) {
+        follow_reload(dispatch, newest);
+        enum refusal reason = select_from_backend(dispatch);
+        bool is_settled = reason == REFUSAL_NONE || reason == REFUSAL_SERVERS_FULL;
+        return !is_settled && dispatch->ops->reroute(dispatch) ? REFUSAL_NONE : reason;
+    }
+    if (dispatch->ops->reroute(dispatch))
+        return REFUSAL_NONE;
+    const struct config_backend *config = (newest ? newest : dispatch->backend)->config;
+    if (config->reset_connections < CONFIG_RESET_DOWN_OR_REMOVED &&
+        !(newest && config->fallback != CONFIG_NONE)) {
+        dispatch->declined_set = dispatch->set->pool->newest;
+    } else if (newest) { // a drained server still takes the clients that are bound to it
+        follow_reload(dispatch, newest);
+    } else {
+        decline_place(dispatch, false);
+        return REFUSAL_NO_SERVER;
+    }
+    return select_from_backend(dispatch);
+}
+
 void dispatch_select(struct dispatch *dispatch)
 {
-    enum refusal reason = REFUSAL_NO_SERVER;
-    do {
-        if (!follow_reload(dispatch))
-            continue;
-        dispatch->ops->prepare(dispatch);
-        enum backend_verdict verdict =
-            backend_pick(dispatch->backend, &dispatch->attempt, dispatch->hash,
-                         dispatch->set->pool->random, dispatch_now_ns(dispatch));
-        decline_place(dispatch, verdict != BACKEND_FULL);
-        switch (verdict) {
-        case BACKEND_PICKED:
-            dispatch->waiter.entry.since_ns = 0;
-            dispatch->ops->picked(dispatch);
-            return;
-        case BACKEND_FULL:
-            if (dispatch->backend->config->waiting > 0) {
-                enqueue(dispatch);
-                return;
-            }
-            reason = REFUSAL_SERVERS_FULL;
-            break;
-        case BACKEND_DOWN:
-            reason =
-                dispatch->attempt.tries > 0 ? (enum refusal)dispatch->failure : REFUSAL_NO_SERVER;
-            break;
-        case BACKEND_OPEN:
-            reason = REFUSAL_OVERALL_BREAKER;
-            break;
-        }
-    } while (fall_back(dispatch));
-    dispatch->ops->failed(dispatch, reason);
+    enum refusal reason;
+    do
+        reason =
+            is_behind(dispatch) ? select_after_reload(dispatch) : select_from_backend(dispatch);
+    while (reason != REFUSAL_NONE && fall_back(dispatch));
+    if (reason != REFUSAL_NONE)
+        dispatch->ops->failed(dispatch, reason);
 }
 
 static void serve_queue_once(struct backend *backend, uint64_t now_ns)
@@ -237,7 +274,7 @@ static void serve_queue_once(struct backend *backend, uint64_t now_ns)
 void dispatch_serve_queue(struct backend *backend, uint64_t now_ns)
 {
     struct backend_cell *cell = backend->cell;
-    if (cell->newest)
+    if (cell->newest && cell->newest != backend && backend_has_enabled(cell->newest, now_ns))
         backend = cell->newest;
     if (backend->has_totals)
         node_queue_serve(backend, now_ns);
@@ -363,7 +400,9 @@ static bool keeps_waiting(const struct dispatch *dispatch, struct backend *backe
 static void timer_expired(struct timer *timer, uint64_t now_ns, void *context)
 {
     struct dispatch *dispatch = CONTAINER_OF(timer, struct dispatch, timer);
-    struct backend *backend = dispatch->queued ? newest_backend(dispatch) : NULL;
+    struct backend *backend = !dispatch->queued     ? NULL
+                              : is_behind(dispatch) ? find_newest(dispatch)
+                                                    : dispatch->backend;
     uint64_t end_ns = backend ? queue_end_ns(dispatch, backend) : UINT64_MAX;
     if (now_ns >= end_ns) {
         leave_queue(dispatch);

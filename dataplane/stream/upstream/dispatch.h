@@ -1,7 +1,8 @@
 // Finds a server for one request or one tunnel: selection, the backend's queue, retries with their
 // budget and backoff, and fallback backends. It knows no protocol and no connection.
 //
-// Each selection uses the worker's newest configuration, which may be newer than the owner's.
+// Each selection uses the worker's newest configuration, which may be newer than the owner's. If
+// the backend cannot serve there, the owner may route again. Otherwise the old servers serve.
 #pragma once
 
 #include "dataplane/stream/upstream/pool.h"
@@ -15,6 +16,9 @@ struct dispatch_ops {
     void (*picked)(struct dispatch *dispatch);
     // The dispatch waits in the queue or for a retry. Optional.
     void (*waiting)(struct dispatch *dispatch);
+    // The backend cannot serve, and the owner's configuration is not the newest. Returns true if
+    // the owner has called dispatch_fini(), and has taken another route.
+    bool (*reroute)(struct dispatch *dispatch);
     // No server will be found. The owner calls dispatch_fini().
     void (*failed)(struct dispatch *dispatch, enum refusal reason);
     // The owner must end its attempt at once, and does not retry.
@@ -27,6 +31,8 @@ struct dispatch {
     struct backend_set *owners_set; // borrowed
     struct backend_set *set;        // of `backend`; one reference, unless it is `owners_set`
     struct backend *backend;        // the first one, or a fallback
+    // The newest configuration when that had no server for it, or NULL. It is only compared.
+    const struct backend_set *declined_set;
     struct attempt attempt;
     // Its entry also serves the worker's own queue. `since_ns` is 0 until this selection is queued.
     struct node_waiter waiter;
@@ -45,6 +51,9 @@ void dispatch_fini(struct dispatch *dispatch);
 
 // Changes to a backend of any configuration that the worker still has.
 void dispatch_set_backend(struct dispatch *dispatch, struct backend *backend);
+
+// For `reroute`: returns true if a backend of the newest configuration is worth a move.
+bool dispatch_prefers(const struct dispatch *dispatch, struct backend *backend);
 
 // Selects a server. The owner may be gone when this returns.
 void dispatch_select(struct dispatch *dispatch);

@@ -12,6 +12,7 @@
 #define RESPONSE_FIELDS_MAX 2048u
 
 struct http2_worker;
+struct stand_in;
 
 // One per worker. It outlives reloads.
 struct upstream_pool {
@@ -22,6 +23,7 @@ struct upstream_pool {
     struct pool connections;       // for one request at a time
     struct pool sessions;          // for HTTP/2
     struct backend_set *newest;    // whose servers get connections in advance; NULL: stopped
+    struct stand_in *stand_ins;    // see heir.h
     struct timer preconnect_timer; // opens the missing ones
     uint64_t preconnect_ns;        // when; UINT64_MAX: as soon as one is missing; 0: never
     struct timer surplus_timer;    // see surplus.c
@@ -36,7 +38,8 @@ struct upstream_pool {
 struct backend_set {
     const struct config *config;
     struct backend *backends;
-    struct tls_context **tls; // one per backend; NULL where it is not encrypted
+    struct tls_context **tls;    // one per backend; NULL where it is not encrypted
+    struct placement *placement; // the slots of their counters
     struct upstream_pool *pool;
     uint32_t refcount;
     void (*destroy)(struct backend_set *set); // called when the last reference is released
@@ -47,6 +50,7 @@ struct destination {
     struct connection *socket; // borrowed: the client's, below TLS; NULL: a proxy in front named it
     struct ip_address address; // valid if `socket` is NULL, or once `port` is set
     uint16_t port;             // host byte order
+    bool has_proxy_header;     // the connection began with one, also if that named no address
     bool via_trusted;          // one of `trusted-proxies` sent the PROXY header that named it
 };
 

@@ -2,6 +2,7 @@
 #include "base/log.h"
 #include "dataplane/resilience/deadline.h"
 #include "dataplane/stream/upstream/attempt_log.h"
+#include "dataplane/stream/upstream/heir.h"
 #include "dataplane/stream/upstream/upstream_priv.h"
 
 static uint64_t now_of(const struct upstream *upstream)
@@ -387,7 +388,14 @@ static void reset(struct dispatch *dispatch)
     upstream->ops->done(upstream, REFUSAL_SERVER_RESET);
 }
 
+static bool reroute(struct dispatch *dispatch)
+{
+    struct upstream *upstream = (struct upstream *)dispatch;
+    return upstream->ops->reroute && upstream->ops->reroute(upstream);
+}
+
 static const struct dispatch_ops dispatch_ops = {
+    .reroute = reroute,
     .prepare = prepare,
     .picked = picked,
     .reset = reset,
@@ -454,6 +462,24 @@ void upstream_rebind(struct upstream *upstream, const struct http_message *reque
     upstream->origin = origin;
     if (upstream->connection && upstream->connection->owner)
         upstream->connection->owner = origin;
+}
+
+// A pinned connection carries its client's login, so it must stay reusable.
+bool upstream_may_migrate(const struct upstream *upstream)
+{
+    return !upstream->ops || (upstream->responding && upstream->dispatch.attempt.server &&
+                              !(upstream->connection && upstream->connection->owner));
+}
+
+void upstream_migrate(struct upstream *upstream, struct server *heir, struct backend_set *newest)
+{
+    if (upstream->connection) {
+        upstream->connection->server = heir;
+        // The heir may verify its server by other CAs, or have no pool.
+        upstream->response.persistent &=
+            heir == heir->cell->newest && heir->backend->config->connections.tls != CONFIG_ON;
+    }
+    dispatch_migrate(&upstream->dispatch, heir, newest);
 }
 
 struct connection *upstream_detach(struct upstream *upstream, struct attempt *attempt)

@@ -36,6 +36,8 @@ struct upstream_ops {
     // Follows `headers` in place of `body` if the connection no longer carries HTTP. The owner gets
     // `rest`, the bytes after the headers, and calls upstream_detach() or upstream_fini().
     void (*upgraded)(struct upstream *upstream, struct piece rest);
+    // Optional. Works as in struct dispatch_ops.
+    bool (*reroute)(struct upstream *upstream);
     // The response is complete (REFUSAL_NONE), or the request failed. The owner calls
     // upstream_fini().
     void (*done)(struct upstream *upstream, enum refusal reason);
@@ -149,6 +151,11 @@ const char *upstream_state(const struct upstream *upstream);
 // Replaces the borrowed request and origin by copies that live longer.
 void upstream_rebind(struct upstream *upstream, const struct http_message *request,
                      struct upstream_origin *origin);
+
+// Returns true if upstream_migrate() is possible, or the request has no attempt any more.
+bool upstream_may_migrate(const struct upstream *upstream);
+// Works as dispatch_migrate() does.
+void upstream_migrate(struct upstream *upstream, struct server *heir, struct backend_set *newest);
 
 // After an upgrade: returns the server connection, and moves the attempt to `attempt`.
 struct connection *upstream_detach(struct upstream *upstream, struct attempt *attempt);

@@ -34,6 +34,7 @@ struct streams_plan {
     struct generation *generations[CONFIG_STREAM_CORES_MAX];
     struct listen_sockets *sockets;
     struct placement *placement;
+    struct generation_holders *holders; // owned
 };
 
 // Returns the running listener that has the same address, or NULL.
@@ -61,6 +62,7 @@ static void drop(struct streams *streams, struct streams_plan *plan)
 {
     for (uint32_t w = 0; w < streams->worker_count; w++)
         generation_destroy(plan->generations[w]);
+    free(plan->holders);
     listen_sockets_cancel(plan->sockets);
     compiled_release(plan->compiled);
     if (plan->placement)
@@ -92,7 +94,9 @@ static enum error prepare(struct streams *streams, struct compiled *compiled,
     const struct config *config = compiled->config;
     *plan = (struct streams_plan){.config = config};
     plan->compiled = compiled_acquire(compiled);
-    enum error error = names_watch(streams->names, config);
+    plan->holders = calloc(1, sizeof(*plan->holders));
+    snprintf(why, ERRBUF_SIZE, "out of memory for the configuration");
+    enum error error = plan->holders ? names_watch(streams->names, config) : ERROR_NO_MEMORY;
     if (!error)
         error = listen_sockets_bind(config, streams->worker_count, streams->sockets,
                                     streams->inherited, &plan->sockets, why);
@@ -105,6 +109,7 @@ static enum error prepare(struct streams *streams, struct compiled *compiled,
             .names = names_known(streams->names),
             .counters = &streams->workers[w].counters,
             .placement = plan->placement,
+            .holders = plan->holders,
             .backend_node = streams->backend_node,
             .worker = w,
             .first = plan->generations[0],
@@ -137,12 +142,42 @@ static void publish_expiry(const struct streams *streams)
     }
 }
 
+// Frees the records of the generations that no worker has any more.
+static void forget_generations(struct generation_holders **at)
+{
+    for (struct generation_holders *it; (it = *at) != NULL;) {
+        if (it->workers > 0) {
+            at = &it->next;
+        } else {
+            *at = it->next;
+            free(it);
+        }
+    }
+}
+
+static void add_generation(struct streams *streams, struct generation_holders *added)
+{
+    struct generation_holders *replaced = streams->generations;
+    added->number = replaced ? replaced->number + 1 : 1;
+    if (replaced)
+        replaced->replaced_ns = clock_monotonic_ns();
+    added->next = replaced;
+    streams->generations = added;
+    forget_generations(&added->next);
+}
+
+const struct generation_holders *streams_generations(const struct streams *streams)
+{
+    return streams->generations;
+}
+
 // Every worker goes on by the plan's configuration, and by what is known of hosts now.
 static void adopt(struct streams *streams, struct streams_plan *plan)
 {
     streams_track_health(streams, plan->config, plan->placement);
     if (plan->log_file)
         access_log_direct(streams->log, plan->log_file); // before there are records for it
+    add_generation(streams, plan->holders);
     uint64_t until_ns = clock_monotonic_ns() + ADOPTION_NS;
     // Worker 0 installs the shared records. The others go together, or their delays would add up.
     for (uint32_t w = 0; w < streams->worker_count; w++) {
@@ -456,6 +491,7 @@ void streams_destroy(struct streams *streams)
         close(streams->spill_fd);
     listen_sockets_free(streams->sockets);
     free(streams->socket_path);
+    forget_generations(&streams->generations);
     free(streams->backend_node);
     free(streams->spread);
     ledger_destroy(streams->ledger);

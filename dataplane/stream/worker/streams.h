@@ -64,6 +64,9 @@ void streams_turn(struct streams *streams, uint64_t now_ns);
 // wakes the workers: call it about ten times per second.
 uint64_t streams_stall_ns(struct streams *streams, uint64_t now_ns);
 
+// Returns the list of generations, the newest first. It is valid until the next change.
+const struct generation_holders *streams_generations(const struct streams *streams);
+
 // See proxy_set_node_drained().
 void streams_set_node_drained(struct streams *streams, bool drained);
 

@@ -11,7 +11,8 @@ struct streams {
     struct compiled *compiled;   // of `config`; one reference
     struct names *names;
     struct ledger *ledger;
-    struct placement *placement; // of `config`; held
+    struct placement *placement;            // of `config`; held
+    struct generation_holders *generations; // owned: those that workers may have, the newest first
     struct backend_node *backend_node;
     struct access_log *log;
     struct spread_worker *spread;       // by worker; NULL with one worker

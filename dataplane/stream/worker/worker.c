@@ -146,6 +146,7 @@ static void publish_counts(struct stream_worker *worker)
 {
     const struct transport_counters *from = transport_counters(worker->transport);
     struct transport_counts *to = worker->counters.transport;
+    proxy_publish_holders(worker->proxy);
     stats_set(&to->connections, proxy_connections(worker->proxy));
     stats_set(&to->accepted, from->accepted);
     stats_set(&to->connected, from->connected);
@@ -182,6 +183,7 @@ static void *run(void *argument)
     while (!atomic_load_explicit(&worker->stop_ns, memory_order_acquire)) {
         until_ns = turn(worker, until_ns);
         adopt_next(worker);
+        proxy_sweep(worker->proxy);
         uint64_t watch_ns = memory_watch_run(&watch, worker->transport, worker->proxy);
         until_ns = watch_ns < until_ns ? watch_ns : until_ns;
         publish_counts(worker);

@@ -18,6 +18,7 @@ static enum error view_status(const json_t *result, bool all, FILE *out, FILE *n
         {"drained", "drained", VIEW_YES_NO, NULL},
         {"workers", "workers", VIEW_COUNT, NULL},
         {"stream workers", "stream_workers", VIEW_COUNT, NULL},
+        {"generation", "generation", VIEW_COUNT, NULL},
         {"poll", "poll", VIEW_TEXT, NULL},
         {"huge pages", "huge_pages", VIEW_YES_NO, NULL},
         {"clients", "clients_accepted", VIEW_COUNT, NULL},
@@ -40,7 +41,16 @@ static enum error view_status(const json_t *result, bool all, FILE *out, FILE *n
                                     .columns = {{"OLD-PID", "pid", VIEW_COUNT, NULL},
                                                 {"VERSION", "version", VIEW_TEXT, NULL},
                                                 {"CONNECTIONS", "connections", VIEW_COUNT, NULL}}};
+    static const struct view generations = {
+        .rows = "old_generations",
+        .columns = {{"OLD-GENERATION", "generation", VIEW_COUNT, NULL},
+                    {"REPLACED", "replaced_s", VIEW_AGE, NULL},
+                    {"REQUESTS", "requests", VIEW_COUNT, NULL},
+                    {"TUNNELS", "tunnels", VIEW_COUNT, NULL},
+                    {"LISTENERS", "listeners", VIEW_COUNT, NULL}}};
     enum error error = view_print_lines(lines, COUNT_OF(lines), result, out);
+    if (!error)
+        error = view_print_if_any(&generations, result, all, out, notes);
     return error ? error : view_print_if_any(&old, result, all, out, notes);
 }
 

@@ -209,6 +209,7 @@ const struct body_filter body_filter_buffer = {
     .is_transparent = is_transparent,
     .flow = flow,
     .destroy = destroy,
+    .may_migrate = true,
 };
 
 static enum error start_template(struct exchange *exchange, struct http_message *response,

@@ -37,6 +37,7 @@ struct body_filter {
     // The next link may accept more. Returns the reason if the response cannot continue.
     enum refusal (*flow)(struct body_link *link);
     void (*destroy)(struct body_link *link);
+    bool may_migrate; // its link has no pointer into a configuration
 };
 
 // One filter's part in one response. The filter embeds it in its state.

@@ -163,4 +163,5 @@ const struct body_filter body_filter_compress = {
     .can_send = can_send,
     .flow = flow,
     .destroy = destroy,
+    .may_migrate = true,
 };

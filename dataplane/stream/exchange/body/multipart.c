@@ -172,4 +172,5 @@ const struct body_filter body_filter_multipart = {
     .skip_input = skip_input,
     .flow = flow,
     .destroy = destroy,
+    .may_migrate = true,
 };

@@ -409,6 +409,20 @@ static void response_headers(struct http_stream *stream, void *state,
         methods[auth->check.config->method]->response_headers(&auth->check, edits);
 }
 
+// An accepted check is complete, unless it has yet to see the end of the body.
+static bool release_config(struct http_stream *stream, void *state)
+{
+    struct request_auth *auth = state;
+    bool reads_body = auth->highest == AUTH_ACCEPTED && auth->check.pending &&
+                      methods[auth->check.config->method]->request_body && !stream->body_ended;
+    if (reads_body || auth->limit.refused || (auth->tried > 0 && auth->highest != AUTH_ACCEPTED))
+        return false;
+    release(&auth->check);
+    *auth = (struct request_auth){.mark = auth->mark};
+    stream->authentication.accepted_by = NULL;
+    return true;
+}
+
 static void done(struct http_stream *stream, void *state)
 {
     charge_failures(stream, state); // the client may have left while a later entry waited
@@ -429,5 +443,6 @@ const struct filter filter_authentication = {
     .request_body = request_body,
     .upstream_headers = upstream_headers,
     .response_headers = response_headers,
+    .release_config = release_config,
     .done = done,
 };

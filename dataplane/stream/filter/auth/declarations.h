@@ -1,6 +1,8 @@
 // What authentication adds to the lists of dataplane/stream/features/features.h.
 #pragma once
 
+#include <stdbool.h>
+
 #define AUTHENTICATION_REFUSALS(X)                                                         \
     X(REFUSAL_UNAUTHENTICATED, 401, "unauthenticated", "credentials are missing or wrong") \
     X(REFUSAL_FORBIDDEN, 403, "forbidden", "the client may not use this route")            \
@@ -12,4 +14,6 @@ struct authentication_facts {
     const char *result;                                   // static: one word, or NULL
     const struct config_authentication *accepted_by;      // NULL: no entry admitted the client
     const struct config_authentication *page_accepted_by; // the same of a fragment's page
+    // The request has used up its single-use signature. This stays if the request starts again.
+    bool spent_url_signature, spent_request_signature;
 };

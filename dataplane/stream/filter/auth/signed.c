@@ -123,7 +123,11 @@ static const char *check_signature(const struct auth_check *check,
 static enum auth_result accept_once(struct auth_check *check, const struct signature *signature,
                                     uint64_t now_s)
 {
-    if (settings_of(check->config)->single_use == CONFIG_ON) {
+    struct authentication_facts *facts = &check->stream->authentication;
+    bool *is_spent = check->config->method == CONFIG_AUTH_SIGNED_URL
+                         ? &facts->spent_url_signature
+                         : &facts->spent_request_signature;
+    if (settings_of(check->config)->single_use == CONFIG_ON && !*is_spent) {
         CHECK(check->signatures);
         enum error error =
             replay_record(&check->signatures->table, &signature->mac, signature->expires_s, now_s);
@@ -131,6 +135,7 @@ static enum auth_result accept_once(struct auth_check *check, const struct signa
             return fail(check, AUTH_INVALID, "replayed");
         if (error)
             return fail(check, AUTH_UNAVAILABLE, "replay-table-full");
+        *is_spent = true;
     }
     struct identity_builder builder;
     bool fits = identity_begin(&builder, signature->key_id);

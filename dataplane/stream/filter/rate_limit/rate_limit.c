@@ -12,6 +12,8 @@ struct request_limits {
     struct rate_limit_pass pass;
     struct rate_limit_held held;
     struct rate_limit_verdict verdict;
+    bool has_run, by_identity;
+    char name[CONFIG_NAME_SIZE]; // replaces that of `verdict` once the configuration may go
 };
 
 static bool has_limit(const struct config *config, const uint32_t *limits, uint32_t count,
@@ -51,6 +53,9 @@ static enum filter_verdict admit(struct http_stream *stream, struct request_limi
     struct rate_limit_subject subject = rate_limit_subject_of(stream);
     subject.by_identity = by_identity;
     subject.earlier = stream->rate_limit.passes[by_identity];
+    subject.receipts = stream->receipts;
+    limits->has_run = true;
+    limits->by_identity = by_identity;
     limits->pass = (struct rate_limit_pass){
         .route = stream->route,
         .earlier = subject.earlier,
@@ -109,6 +114,25 @@ static void response_headers(struct http_stream *stream, void *state,
     rate_limit_add_headers(&((const struct request_limits *)state)->verdict, edits);
 }
 
+static void issue_receipts(const struct http_stream *stream, const void *state,
+                           struct receipts *receipts)
+{
+    const struct request_limits *limits = state;
+    if (limits->has_run)
+        rate_limits_issue_receipts(rate_limit_shared_of(stream->env)->limits, stream->listener,
+                                   &limits->pass, limits->by_identity, receipts);
+}
+
+static bool release_config(struct http_stream *stream, void *state)
+{
+    struct request_limits *limits = state;
+    rate_limiter_keep(&limits->held);
+    if (limits->verdict.name && stream->rate_limit.name == limits->verdict.name)
+        stream->rate_limit.name = memcpy(limits->name, limits->verdict.name, sizeof(limits->name));
+    limits->verdict.name = NULL;
+    return true;
+}
+
 static void done(struct http_stream *stream, void *state)
 {
     rate_limiter_release(&((struct request_limits *)state)->held);
@@ -133,6 +157,8 @@ const struct filter filter_rate_limit = {
     .wants_route = wants_route,
     .request_headers = request_headers,
     .response_headers = response_headers,
+    .issue_receipts = issue_receipts,
+    .release_config = release_config,
     .done = done,
 };
 
@@ -144,5 +170,7 @@ const struct filter filter_identity_limit = {
     .wants_route = identity_wants_route,
     .request_headers = identity_request_headers,
     .response_headers = response_headers,
+    .issue_receipts = issue_receipts,
+    .release_config = release_config,
     .done = done,
 };

@@ -153,5 +153,6 @@ const struct filter filter_tracing = {
     .wants_listener = wants_listener,
     .request_headers = request_headers,
     .upstream_headers = upstream_headers,
+    .release_config = filter_needs_no_config,
     .done = done,
 };

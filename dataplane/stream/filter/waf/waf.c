@@ -168,6 +168,12 @@ static bool complete_record(struct http_stream *stream, struct filter_mark *mark
     return true;
 }
 
+static bool release_config(struct http_stream *stream, void *context)
+{
+    const struct waf_state *state = context;
+    return !state->job && !state->observer.job && !state->observer.awaits_body;
+}
+
 static void done(struct http_stream *stream, void *context)
 {
     struct waf_state *state = context;
@@ -192,5 +198,6 @@ const struct filter filter_waf = {
     .request_body = request_body,
     .response_headers = response_headers,
     .complete_record = complete_record,
+    .release_config = release_config,
     .done = done,
 };

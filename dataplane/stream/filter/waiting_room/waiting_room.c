@@ -66,11 +66,19 @@ static bool read_cookie(const struct http_stream *stream, struct room_visit *vis
     return visit->now_ns < place->turn_ns + room->config->admission_ns;
 }
 
+static uint64_t receipt_of(const struct waiting_room *room)
+{
+    return room->record->queue_id;
+}
+
 static enum waiting_result decide(const struct http_stream *stream, struct room_visit *visit)
 {
     const struct waiting_room *room = visit->room;
     bool is_new = !read_cookie(stream, visit);
-    if (is_new) {
+    if (is_new && receipts_have(stream->receipts, receipt_of(room))) {
+        visit->ticket =
+            (struct ticket){.queue_id = room->record->queue_id, .place.turn_ns = visit->now_ns};
+    } else if (is_new) {
         visit->ticket.queue_id = room->record->queue_id;
         visit->sets_cookie =
             visitor_queue_join(&room->record->queue, room->burst, room->config->max_wait_ns,
@@ -139,6 +147,15 @@ static enum filter_verdict request_headers(struct http_stream *stream, void *sta
         return FILTER_CONTINUE;
     return visit->result == WAITING_FULL ? filter_respond(stream, REFUSAL_ROOM_FULL)
                                          : send_page(stream, visit);
+}
+
+// The visitor has no cookie yet, and must not take a second place.
+static void issue_receipts(const struct http_stream *stream, const void *state,
+                           struct receipts *receipts)
+{
+    const struct room_visit *visit = state;
+    if (visit->room && visit->result == WAITING_ADMITTED)
+        receipts_add(receipts, receipt_of(visit->room));
 }
 
 static void done(struct http_stream *stream, void *state)
@@ -221,6 +238,8 @@ const struct filter filter_waiting_room = {
     .wants_route = wants_route,
     .request_headers = request_headers,
     .response_headers = response_headers,
+    .issue_receipts = issue_receipts,
+    .release_config = filter_needs_no_config,
     .done = done,
 };
 

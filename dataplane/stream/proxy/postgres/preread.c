@@ -8,8 +8,9 @@ static void refuse_session(struct preread *preread, enum refusal refusal,
                            const struct config_http_route *route,
                            const struct postgres_startup *startup)
 {
-    struct connection_record record = {
-        .refusal = refusal, .name = tls_server_name(preread->connection), .route = route};
+    struct connection_record record = {.refusal = refusal,
+                                       .name = tls_server_name(preread->connection),
+                                       .route = route_name(route)};
     if (startup)
         record.login = postgres_login_names(&startup->names);
     preread_observe(preread, record);
@@ -70,21 +71,38 @@ static bool matches(const struct config_http_route *route, const void *startup)
     return postgres_route_matches(&route->postgres, startup);
 }
 
+static uint32_t route_startup(const struct proxy_listener *listener, const char *host,
+                              const struct ip_address *client,
+                              const struct postgres_startup *startup,
+                              const struct config_http_route **route)
+{
+    *route = router_find_session(listener->generation->router, host ? host : "",
+                                 proxy_listener_index(listener), client, matches, startup);
+    return *route ? postgres_route_backend(*route, startup) : listener->config->backend;
+}
+
+// The session still has the start-up message, because no server has been reached.
+static uint32_t route_again(const struct proxy_listener *listener, const char *host,
+                            const struct ip_address *client, const struct tunnel_session *session,
+                            const struct config_http_route **route)
+{
+    const struct piece *first = &((const struct postgres_session *)session)->first;
+    struct postgres_startup startup;
+    CHECK(postgres_startup_read(piece_span(first), &startup) == POSTGRES_STARTUP);
+    return route_startup(listener, host, client, &startup, route);
+}
+
 static void route_session(struct preread *preread, const struct postgres_startup *startup)
 {
-    const struct proxy_listener *listener = preread->listener;
-    const struct generation *generation = listener->generation;
-    if (!preread->has_tls && proxy_listener_tls(listener)) {
+    if (!preread->has_tls && proxy_listener_tls(preread->listener)) {
         refuse_session(preread, REFUSAL_POSTGRES_PLAIN, NULL, startup);
         return;
     }
     uint16_t port;
     const struct ip_address client = transport_address_ip(&preread->peer, &port);
-    const char *host = tls_server_name(preread->connection);
-    const struct config_http_route *route =
-        router_find_session(generation->router, host ? host : "", proxy_listener_index(listener),
-                            &client, matches, startup);
-    uint32_t backend = route ? postgres_route_backend(route, startup) : listener->config->backend;
+    const struct config_http_route *route;
+    uint32_t backend = route_startup(preread->listener, tls_server_name(preread->connection),
+                                     &client, startup, &route);
     if (backend == CONFIG_NONE)
         refuse_session(preread, route ? REFUSAL_DENIED : REFUSAL_NO_ROUTE, route, startup);
     else
@@ -110,10 +128,6 @@ static void route_cancel(struct preread *preread, const struct postgres_startup 
 
 static void read_startup(struct preread *preread)
 {
-    if (preread->listener->config->protocol != CONFIG_STREAM_POSTGRES) { // after a reload
-        refuse_session(preread, REFUSAL_NO_ROUTE, NULL, NULL);
-        return;
-    }
     struct postgres_startup startup;
     enum postgres_message message = postgres_startup_read(piece_span(&preread->received), &startup);
     switch (message) {
@@ -155,6 +169,7 @@ static bool expired(struct preread *preread)
 const struct tcp_protocol tcp_postgres = {
     .negotiates_tls = true,
     .read = read_startup,
+    .route = route_again,
     .expired = expired,
     .views =
         (const struct service_view[]){{"show.shard", postgres_show_shard, VIEW_NEEDS_STREAMS,

@@ -72,12 +72,41 @@ static bool has_counted(const struct rate_limit_subject *subject, uint32_t index
     return counted;
 }
 
+// A state's secret is its own, and stays over a reload. A limit by user that has only counted a
+// missing key must still count the user.
+static uint64_t receipt_of(const struct rate_limit *limit, bool lacked_identity)
+{
+    return limit->state->secret.k1 ^ lacked_identity;
+}
+
+static bool has_receipt(const struct rate_limit_subject *subject, const struct rate_limit *limit)
+{
+    return receipts_have(subject->receipts, receipt_of(limit, false)) ||
+           (!subject->identity && receipts_have(subject->receipts, receipt_of(limit, true)));
+}
+
+void rate_limits_issue_receipts(const struct rate_limits *limits,
+                                const struct config_listener *listener,
+                                const struct rate_limit_pass *pass, bool by_identity,
+                                struct receipts *receipts)
+{
+    uint32_t of_listener = pass->skips_listener ? 0 : listener->rate_limit_count;
+    for (uint32_t i = 0; i < of_listener + (pass->route ? pass->route->rate_limit_count : 0); i++) {
+        const struct rate_limit *limit =
+            &limits->items[i < of_listener ? listener->rate_limits[i]
+                                           : pass->route->rate_limits[i - of_listener]];
+        if (limit->by_identity == by_identity && !is_concurrent(limit))
+            receipts_add(receipts, receipt_of(limit, pass->lacked_identity));
+    }
+}
+
 // A limit that is named twice counts once.
 static void add_claim(struct claims *claims, const struct rate_limiter *limiter, uint32_t index,
                       const struct rate_limit_subject *subject, uint64_t now_ns)
 {
     if (limiter->limits->items[index].by_identity != subject->by_identity ||
-        (subject->earlier && has_counted(subject, index)))
+        (subject->earlier && has_counted(subject, index)) ||
+        (subject->receipts && has_receipt(subject, &limiter->limits->items[index])))
         return;
     for (uint32_t i = 0; i < claims->count; i++) {
         if (claims->items[i].limit == &limiter->limits->items[index])
@@ -262,6 +291,7 @@ static void pass(const struct claim *claim, const struct rate_limit_subject *sub
     }
     if (decision->allowed && is_concurrent(claim->limit)) {
         held->credits = &claim->limiter->local->credits;
+        held->units[held->count].state = claim->limit->state;
         held->units[held->count].cell = claim->receipt.cell;
         held->units[held->count++].hash = claim->receipt.hash;
     }
@@ -383,5 +413,14 @@ void rate_limiter_release(struct rate_limit_held *held)
                                               .hash = held->units[held->count - 1].hash};
         if (!limit_credit_keep(held->credits, &receipt))
             limit_table_refund(&receipt, &any, 1);
+        if (held->owns_states)
+            rate_limit_state_release(held->units[held->count - 1].state);
     }
+}
+
+void rate_limiter_keep(struct rate_limit_held *held)
+{
+    for (uint32_t i = 0; !held->owns_states && i < held->count; i++)
+        intern_acquire(&held->units[i].state->entry);
+    held->owns_states = true;
 }

@@ -54,6 +54,14 @@ static struct rate_limit_state *acquire_state(const struct config_rate_limit *co
     return made;
 }
 
+void rate_limit_state_release(struct rate_limit_state *state)
+{
+    if (!state || !intern_release(&state->entry))
+        return;
+    limit_table_fini(&state->table);
+    free(state);
+}
+
 static void init_quota(struct rate_limit_quota *quota, const struct config_rate_limit *limit,
                        const struct config_quota *config)
 {
@@ -173,11 +181,7 @@ void rate_limits_release(struct rate_limits *limits)
     if (!limits || !intern_release(&limits->references))
         return;
     for (uint32_t i = 0; i < limits->count; i++) {
-        struct rate_limit_state *state = limits->items[i].state;
-        if (state && intern_release(&state->entry)) {
-            limit_table_fini(&state->table);
-            free(state);
-        }
+        rate_limit_state_release(limits->items[i].state);
         free(limits->items[i].overrides);
     }
     free(limits->early);

@@ -9,6 +9,7 @@
 #include "dataplane/limit/credit.h"
 #include "dataplane/limit/view.h"
 #include "dataplane/stream/http/message.h"
+#include "dataplane/stream/http/receipts.h"
 
 // Those of a listener and a route. A request that repeats a value has two keys in each.
 #define RATE_LIMITS_APPLIED_MAX (4 * CONFIG_NAMED_LIMITS_MAX)
@@ -16,6 +17,7 @@
 struct bans;
 struct identity;
 struct mailbox;
+struct rate_limit_state;
 struct rate_limits;
 
 // The caller gets one reference. Returns ERROR_NO_MEMORY, or ERROR_INVALID with a message in
@@ -73,6 +75,7 @@ struct rate_limit_subject {
     const struct http_message *request;    // NULL: a connection
     const struct identity *identity;       // NULL: none
     const struct rate_limit_pass *earlier; // NULL: no limit has counted it yet
+    const struct receipts *receipts;       // of limits that have counted it, or NULL
     struct span path;                      // replaces that of `request`, unless it is empty
     bool skips_listener;                   // the listener's limits do not apply
     bool by_identity; // selects the limits whose key has `user` or a claim, instead of the others
@@ -89,8 +92,10 @@ struct rate_limit_pass {
 // The units of concurrency limits that a subject holds. A zeroed struct holds none.
 struct rate_limit_held {
     uint32_t count;
+    bool owns_states;              // each unit has a reference to its state
     struct limit_credits *credits; // the worker's
     struct {
+        struct rate_limit_state *state;
         struct limit_cell *cell;
         uint64_t hash;
     } units[RATE_LIMITS_APPLIED_MAX];
@@ -116,6 +121,14 @@ void rate_limiter_admit(const struct rate_limiter *limiter,
                         const struct rate_limit_subject *subject, uint64_t now_ns,
                         struct rate_limit_held *held, struct rate_limit_verdict *verdict);
 void rate_limiter_release(struct rate_limit_held *held);
+// Lets `held` outlive the limits from which it was taken.
+void rate_limiter_keep(struct rate_limit_held *held);
+// Adds a receipt for each limit that has counted a subject in a pass. A concurrency limit gets
+// none, because the subject releases its unit and takes a new one.
+void rate_limits_issue_receipts(const struct rate_limits *limits,
+                                const struct config_listener *listener,
+                                const struct rate_limit_pass *pass, bool by_identity,
+                                struct receipts *receipts);
 
 // For a limit that counts only failures. `index` is into config.rate_limits. The first function
 // uses up nothing, and writes `verdict` only if it refuses the subject.

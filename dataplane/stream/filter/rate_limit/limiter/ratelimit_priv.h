@@ -59,6 +59,8 @@ struct rate_limits {
 
 // limits.c
 
+void rate_limit_state_release(struct rate_limit_state *state); // NULL is allowed
+
 // Fills `limit->overrides`, whose ids depend on the secret.
 void rate_limit_init_overrides(struct rate_limit *limit);
 
