@@ -3,7 +3,7 @@
 
 # shellcheck disable=SC2034 # for .ci/release-check
 RELEASE_STEPS=(long optimized threads packages last-release hardware soak other-debian)
-LAST_RELEASE=6f24f414 # 0.4.0
+LAST_RELEASE=1a5d4ff3 # 0.5.0
 
 # debhelper would give ccache a new home for each build.
 export CCACHE_DIR=${CCACHE_DIR:-$HOME/.cache/ccache} CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1

@@ -27,14 +27,13 @@ class Node:
         self.install(program)
         self.pid = None  # of the process that serves
         self.started = []  # the processes whose exit is still to be checked
-        self.excused = 0  # the length of the output in which crashes are no fault
 
     def install(self, path):
         os.symlink(path, self.plane.binary + ".new")
         os.replace(self.plane.binary + ".new", self.plane.binary)
 
     def start(self):
-        self.pid, self.excused = self.plane.start().process.pid, 0
+        self.pid = self.plane.start().process.pid
         self.started.append(self.pid)
         for namespace in (self.network.client, *self.network.members.values()):
             namespace.ip("neighbour", "flush", "all")
@@ -79,7 +78,7 @@ class Node:
         assert not self.crashes(), self.crashes()
 
     def crashes(self):
-        return "\n".join(re.findall(CRASH, self.plane.process.said()[self.excused:]))
+        return "\n".join(re.findall(CRASH, self.plane.process.said()))
 
     def descriptors(self):
         """Counts those of the process that serves, without its TCP connections."""

@@ -195,10 +195,10 @@ class Scene:
             self.restart()
         self.settle()
 
-    def wait_for_successor(self, pid=None):
+    def wait_for_successor(self, pid):
         """After the death of the old process, the new one must serve."""
         def serves():
-            assert not pid or not has_ended(pid), "the new process has ended too"
+            assert not has_ended(pid), "the new process has ended too"
             with contextlib.suppress(OSError):
                 return self.node.find_successor()
             return False
