@@ -1,14 +1,22 @@
+# The smoke tests that run these programs depend on them.
+macro_programs = []
+
 # The yardstick of bench/macro/http; the rest of it is a script and the contestants' configurations.
-executable('copy-loop', 'copy_loop.c', include_directories: root, dependencies: [ring_dep])
+macro_programs += executable('copy-loop', 'copy_loop.c',
+  include_directories: root, dependencies: [ring_dep])
 
 # Its generator of TLS handshakes.
-executable('tls-handshakes', 'tls_handshakes.c', include_directories: root, dependencies: [base_dep, openssl_dep])
+macro_programs += executable('tls-handshakes', 'tls_handshakes.c',
+  include_directories: root, dependencies: [base_dep, openssl_dep])
 
 # Its generator of requests at a fixed rate.
-executable('open-loop', 'open_loop.c', include_directories: root, dependencies: [base_dep])
+macro_programs += executable('open-loop', 'open_loop.c',
+  include_directories: root, dependencies: [base_dep])
 
 # Producers in the log's own process, and clients of brokers, for bench/macro/log.
-executable('log-load', ['log_load.c', 'log_batch.c', 'timed_device.c'], include_directories: root, dependencies: [spool_dep])
-executable('log-clients', ['log_clients.c', 'log_batch.c'], include_directories: root, dependencies: [record_dep])
+macro_programs += executable('log-load', ['log_load.c', 'log_batch.c', 'timed_device.c'],
+  include_directories: root, dependencies: [spool_dep])
+macro_programs += executable('log-clients', ['log_clients.c', 'log_batch.c'],
+  include_directories: root, dependencies: [record_dep])
 
 subdir('http3')

@@ -170,14 +170,17 @@ plain = ['cases', 'end_to_end', 'exercises', 'first_run', 'macro', 'macro_etcd',
 # These check memory use or repeat more often without sanitizers, so they run in both builds.
 both = ['http_load', 'large_responses', 'log_copies', 'outages', 'soak']
 
+count_copies = []
 if not sanitized
-  shared_module('count_copies', 'count_copies.c', override_options: ['b_lto=false'])
+  count_copies = shared_module('count_copies', 'count_copies.c', override_options: ['b_lto=false'])
 endif
 
 # Valgrind cannot run AVX-512, which a native build may use.
+shared_writes = []
 valgrind_dep = dependency('valgrind', required: false, include_type: 'system')
 if valgrind_dep.found() and get_option('cpu') == 'x86-64-v3' and not sanitized
-  executable('shared-writes-amd64-linux', 'shared_writes.c', dependencies: valgrind_dep,
+  shared_writes = executable('shared-writes-amd64-linux', 'shared_writes.c',
+    dependencies: valgrind_dep,
     c_args: ['-DVGA_amd64', '-DVGO_linux', '-DVGP_amd64_linux', '-fno-stack-protector', '-fno-lto'],
     link_args: ['-fuse-ld=bfd', '-static', '-nostdlib', '-Wl,-u,_start',
       '-L' + valgrind_dep.get_variable('libdir') / 'valgrind', '-lcoregrind-amd64-linux',
@@ -186,6 +189,24 @@ if valgrind_dep.found() and get_option('cpu') == 'x86-64-v3' and not sanitized
       '-Wl,--wrap=vgModuleLocal_get_linux_syscall_entry'], pie: false)
 endif
 
+# meson rebuilds only what a test depends on. Every test depends on the daemons and on weirctl.
+programs = [weir_dataplane, weir_controlplane, weirctl]
+other_programs = {
+  'end_to_end': pktgen,
+  'exercises': [pktgen, macro_programs],
+  'large_responses': count_copies,
+  'log_copies': count_copies,
+  'macro': macro_programs,
+  'pktgen': pktgen,
+  'qualify': pktgen,
+  'shared_writes': [shared_writes, macro_programs],
+  'soak': weir_member,
+  'syn_proxy': pktgen,
+  'tunnel_mtu': weir_member,
+  'tunnels': weir_member,
+  'via_vip': weir_member,
+}
+
 foreach path, seconds : gate + long
   name = fs.name(path)
   if sanitized and name in plain
@@ -193,6 +214,7 @@ foreach path, seconds : gate + long
   endif
   test(name, python,
     args: ['-B', files(path + '_test.py'), meson.project_build_root()],
+    depends: [programs, other_programs.get(name, [])],
     env: {'WEIR_PATIENCE': patience.to_string(), 'PYTHONPATH': meson.current_source_dir()},
     suite: ['smoke'] + (path in long ? ['long'] : []) + (name in plain + both ? [] : ['sanitized']),
     is_parallel: name not in alone, priority: seconds + (name in alone ? 10000 : 0),
