@@ -74,4 +74,5 @@ if cmocka_dep.found()
   subdir('tests')
   # After the tests: the packet benchmark links one of their rigs.
   subdir('bench')
+  subdir('tests/suites')
 endif

@@ -11,27 +11,33 @@ endif
 subdir('shim')
 subdir('besidevpp')
 
-foreach name, deps : {
-  'balance': [balance_dep],
-  'cache': [cache_dep],
-  'flow': [flow_dep],
-  'handoff': [stage_dep],
-  'http': [http_dep],
-  'journal': [cluster_dep],
-  'record': [record_dep],
-  'kafka': [kafka_dep],
-  'limit': [limit_dep, http_dep],
-  'packet': [stage_rig_dep, worker_dep],
-  'resilience': [resilience_dep, balance_dep],
-  'sync': [stage_rig_dep],
+# A row has the dependencies and the modules that the benchmark covers.
+foreach name, row : {
+  'balance': [[balance_dep], 'dataplane/balance base/balance'],
+  'cache': [[cache_dep], 'dataplane/cache'],
+  'flow': [[flow_dep], 'dataplane/packet/flow'],
+  'handoff': [[stage_dep], 'dataplane/packet/stage'],
+  'http': [[http_dep], 'dataplane/stream/http'],
+  'journal': [[cluster_dep], 'controlplane/cluster'],
+  'record': [[record_dep], 'storage/record'],
+  'kafka': [[kafka_dep], 'storage/kafka'],
+  'limit': [[limit_dep, http_dep], 'dataplane/limit'],
+  'packet': [[stage_rig_dep, worker_dep], 'dataplane/packet/stage dataplane/packet/worker'],
+  'resilience': [[resilience_dep, balance_dep], 'dataplane/resilience'],
+  'sync': [[stage_rig_dep], 'dataplane/sync'],
 }
   sources = [name + '_bench.c'] + (name == 'packet' ? ['packet_scenes.c', 'packet_site.c'] : [])
-  program = executable(name + '_bench', sources, dependencies: [deps, shim_dep])
+  program = executable(name + '_bench', sources, dependencies: [row[0], shim_dep])
   rows = name == 'sync' ? ['--benchmark_filter=/65536'] : []
-  test(name + '_bench', program, args: ['--benchmark_min_time=0.000001', rows],
-    suite: ['bench', 'long'], timeout: 120)
+  tests += {'name': name + '_bench', 'program': program, 'covers': row[1],
+    'args': ['--benchmark_min_time=0.000001', rows], 'suite': ['bench', 'long'], 'timeout': 120}
 endforeach
 
-test('scaling_bench',
-  executable('scaling_bench', 'scaling_bench.c', dependencies: [streams_dep, jemalloc_dep]),
-  args: '1', suite: ['bench', 'long'], timeout: 120)
+# This one has its own main().
+foreach name, row : {
+  'scaling': [[streams_dep, jemalloc_dep], 'dataplane/stream/worker'],
+}
+  program = executable(name + '_bench', name + '_bench.c', dependencies: row[0])
+  tests += {'name': name + '_bench', 'program': program, 'covers': row[1], 'args': '1',
+    'suite': ['bench', 'long'], 'timeout': 120}
+endforeach

@@ -8,6 +8,9 @@ runner_dep = declare_dependency(
   compile_args: ['-DTEST_RUNNER', sanitized or get_option('optimization') == '0' ? '-O0' : '-O1'],
   dependencies: cmocka_dep)
 
+# Each directory appends its tests. suites/meson.build describes the entries, and defines the tests.
+tests = []
+
 # What the unit tests below share, then the tests of stages.
 subdir('packet')
 subdir('stream')

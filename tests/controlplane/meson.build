@@ -5,13 +5,14 @@ clients_dep = declare_dependency(
 simulation_dep = declare_dependency(
   sources: files('judge.c', 'model_disk.c', 'network.c', 'service.c', 'simulation.c'),
   dependencies: [clients_dep, cluster_dep, coordination_dep])
-test('cluster', executable('cluster_test', 'cluster_test.c', dependencies: [simulation_dep]),
-  suite: ['unit', 'controlplane'], timeout: 300)
 
-foreach name, deps : {
-  'linear': [linear_dep],
-  'clients': [clients_dep, coordination_dep],
+# A row has the dependencies, the timeout and the modules that the test covers.
+foreach name, row : {
+  'clients': [[clients_dep, coordination_dep], 30, 'controlplane/coordination'],
+  'cluster': [[simulation_dep], 300, 'controlplane/cluster controlplane/coordination'],
+  'linear': [[linear_dep], 30, 'controlplane/coordination'],
 }
-  test(name, executable(name + '_test', name + '_test.c', dependencies: deps),
-    suite: ['unit', 'controlplane'])
+  program = executable(name + '_test', name + '_test.c', dependencies: row[0])
+  tests += {'name': name + '_simulation', 'program': program, 'covers': row[2], 'suite': ['unit'],
+    'timeout': row[1]}
 endforeach

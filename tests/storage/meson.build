@@ -5,42 +5,44 @@ disk_dep = declare_dependency(
 small_log_lib = static_library('small_log', 'small_log.c', dependencies: [disk_dep])
 small_log_dep = declare_dependency(link_with: small_log_lib, dependencies: [disk_dep])
 
-names = [
-  'admin',
-  'bad_sector',
-  'compact',
-  'durability',
-  'feed',
-  'gap',
-  'groups_load',
-  'index',
-  'memory',
-  'opening',
-  'packing',
-  'policies',
-  'produce_fetch',
-  'producers',
-  'recompression',
-  'requests',
-  'reuse',
-  'rights',
-  'room',
-  'rot',
-  'settings',
-  'space',
-  'spool',
-  'superblock',
-  'transactions',
-]
+# A row has the modules that the test covers.
+shared = {
+  'admin': 'storage/kafka',
+  'bad_sector': 'storage/log',
+  'compact': 'storage/log',
+  'durability': 'storage/log',
+  'feed': 'storage/log storage/kafka',
+  'gap': 'storage/log',
+  'groups_load': 'storage/kafka',
+  'index': 'storage/log',
+  'memory': 'storage/kafka',
+  'opening': 'storage/log',
+  'packing': 'storage/log',
+  'policies': 'storage/log',
+  'produce_fetch': 'storage/kafka',
+  'producers': 'storage/log storage/kafka',
+  'recompression': 'storage/log storage/record',
+  'requests': 'storage/kafka',
+  'reuse': 'storage/log',
+  'rights': 'storage/kafka',
+  'room': 'storage/log storage/kafka',
+  'rot': 'storage/log',
+  'settings': 'storage/log storage/kafka',
+  'space': 'storage/log',
+  'spool': 'storage/log',
+  'superblock': 'storage/log',
+  'transactions': 'storage/kafka',
+}
 sources = []
-foreach name : names
+foreach name : shared.keys()
   sources += name + '_test.c'
 endforeach
 program = executable('tests', sources, 'broker_rig.c',
   dependencies: [small_log_dep, kafka_dep, runner_dep])
-foreach name : names
-  test(name in ['admin', 'produce_fetch', 'rights'] ? 'kafka_' + name : name, program, args: name,
-    suite: ['unit', 'storage'] + (name == 'feed' ? ['threads'] : []), timeout: 120)
+foreach name, covers : shared
+  tests += {'name': name in ['admin', 'produce_fetch', 'rights'] ? 'kafka_' + name : name,
+    'program': program, 'args': name, 'covers': covers,
+    'suite': ['unit'] + (name == 'feed' ? ['threads'] : []), 'timeout': 120}
 endforeach
 
 kafka_client_dep = declare_dependency(sources: files('client.c'),
@@ -49,8 +51,11 @@ actors_dep = declare_dependency(
   sources: files('actors.c', 'administrator.c', 'clerk.c', 'consumer.c', 'member.c',
     'producer.c', 'witness.c'),
   dependencies: [kafka_client_dep])
-test('broker', executable('broker_test', 'broker_test.c', dependencies: [actors_dep]),
-  suite: ['unit', 'storage'], timeout: 300)
-test('bank', executable('bank_test', 'bank_test.c', 'courier.c',
-    dependencies: [kafka_client_dep]),
-  suite: ['unit', 'storage'], timeout: 300)
+courier_dep = declare_dependency(sources: files('courier.c'), dependencies: [kafka_client_dep])
+foreach name, row : {
+  'bank': [courier_dep, 'storage/log storage/kafka'],
+  'broker': [actors_dep, 'storage/log storage/kafka'],
+}
+  program = executable(name + '_test', name + '_test.c', dependencies: row[0])
+  tests += {'name': name, 'program': program, 'covers': row[1], 'suite': ['unit'], 'timeout': 300}
+endforeach

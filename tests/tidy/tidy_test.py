@@ -6,6 +6,7 @@ import tempfile
 import unittest
 import unittest.mock
 
+import covers
 import features
 import floors
 import homes
@@ -258,6 +259,34 @@ class Lengths(unittest.TestCase):
             commit("base/a.c:f 85\n")
             self.assertIn("by base/a.c:f",
                           said(lengths.check_history(root, {"base/a.c:f": 85})))
+
+
+class Covers(unittest.TestCase):
+    def problems(self, test, row=""):
+        table = f"gate = {{\n{row}\n}}\n"
+        return said(covers.check(Tree({
+            test: "", "tests/smoke/meson.build": table, "tests/stream/meson.build": table,
+            "base/log.c": "", "tests/unit/base/log_test.c": "", "base/ipc/ipc.c": ""})))
+
+    def test_a_path_or_a_row_names_the_modules(self):
+        for test, row in (("tests/unit/base/ipc/frame_test.c", ""),
+                          ("tests/stream/a_test.c", "  'a': 'base/ipc base',"),
+                          ("tests/smoke/log/a_test.py", "  'log/a': [10, 'base/ipc'], # slow"),
+                          ("tests/hardware/a_test.py", "")):
+            self.assertEqual("", self.problems(test, row))
+
+    def test_a_test_without_an_existing_module_is_caught(self):
+        for test, row, words in (
+                ("tests/stream/a_test.c", "  'a',", "covers no module"),
+                ("tests/stream/a_test.c", "  'a': '',", "meson.build:2: tests/stream/a_test.c"),
+                ("tests/stream/a_test.c", "  'ab': 'base',", "covers no module"),
+                ("tests/smoke/log/a_test.py", "  'log/a': 10,", "covers no module"),
+                ("tests/stream/a_test.c", "  'a': 'base base/gone',", "`base/gone`, which does"),
+                ("tests/unit/base/gone/a_test.c", "", "`base/gone`, which does not exist")):
+            self.assertIn(words, self.problems(test, row))
+
+    def test_a_module_without_a_test_is_caught(self):
+        self.assertIn("no test covers member", self.problems("member/main.c"))
 
 
 class Programs(unittest.TestCase):
