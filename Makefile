@@ -2,19 +2,25 @@
 BUILD = build
 SET_UP_BENCH = test -e build-bench/build.ninja || \
 	meson setup --buildtype=release -Db_ndebug=true build-bench
+# `make run` may have configured the directory without tests.
+SET_UP_TESTS = meson $(if $(wildcard $(BUILD)/build.ninja),configure,setup) \
+	-Dtests=enabled -Dbench=enabled $(BUILD)
 # Only the command line sets these: WSL, for one, exports NAME.
 NAME =
 VALUES =
 SCALE =
 MEMORY =
 STEPS =
+BASE =
+LIST =
 
-.PHONY: help run test test-long test-programs soak lint docs bench headline exercise case deb \
-	deb-test image image-test hardware-test release-check clean packages root
+.PHONY: help run test test-changed test-long test-programs soak lint docs bench headline exercise \
+	case deb deb-test image image-test hardware-test release-check clean packages root
 
 help:
 	@echo 'make run    build the programs and run a demonstration until Ctrl-C'
 	@echo 'make test   build everything and run the tests (as root: they create network namespaces)'
+	@echo 'make test-changed  run the tests that your change can break; [BASE=A or A..B] [LIST=1]'
 	@echo 'make test-long  run the remaining tests: long scenarios, benchmarks and exercises'
 	@echo 'make soak   put a busy site'\''s load on the programs (as root); [SCALE=10] [MEMORY=32MiB]'
 	@echo 'make lint   run the style checks and the linters'
@@ -41,15 +47,19 @@ run:
 test: test-programs
 	@tools/run-tests $(BUILD) --no-suite long $(ARGS)
 
+test-changed: $(if $(LIST),,root)
+	@$(if $(LIST),,tools/install-packages test)
+	@grep -qs weir:tidy $(BUILD)/meson-info/intro-tests.json || $(SET_UP_TESTS)
+	@/usr/bin/python3 -B tests/tidy/changed.py $(BUILD) --base='$(BASE)' \
+		$(if $(LIST),--list) $(ARGS)
+
 test-long: test-programs
 	@tools/install-packages test-long
 	@tools/run-tests $(BUILD) --suite long --logbase testlog-long $(ARGS)
 
-# `make run` may have configured the directory without tests.
 test-programs: root
 	@tools/install-packages test
-	@meson $(if $(wildcard $(BUILD)/build.ninja),configure,setup) \
-		-Dtests=enabled -Dbench=enabled $(BUILD)
+	@$(SET_UP_TESTS)
 	@ninja -C $(BUILD)
 
 soak: root

@@ -5,6 +5,7 @@ tests += {'name': 'rules', 'program': python, 'covers': '', 'suite': ['tidy'],
 
 # A row has the name of the test, and what the test covers.
 foreach file, row : {
+  'changed': ['test_selection', 'tests/tidy/changed.py'],
   'ci': ['tiers_and_release_check', '.ci/release-check .ci/tiers.py'],
   'tidy': ['rules_catch_bad_samples', 'tests/tidy/tidy.py'],
 }
