@@ -1,5 +1,5 @@
 project('weir', 'c',
-  version: '0.5.0',
+  version: '0.6.0',
   meson_version: '>=1.0.0',
   default_options: [
     'c_std=gnu17',
@@ -74,4 +74,5 @@ if cmocka_dep.found()
   subdir('tests')
   # After the tests: the packet benchmark links one of their rigs.
   subdir('bench')
+  subdir('tests/suites')
 endif
