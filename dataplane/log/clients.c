@@ -578,10 +578,24 @@ static void go_on(struct client *client)
 }
 
 // TLS stands. What the client asks comes by itself.
+// Closing a client can free others, so expired() does that. Returns true if it will.
+static bool revoke_if_outdated(struct client *client)
+{
+    const struct clients_options *options = &client->clients->options;
+    if (client->login.failed ||
+        (login_is_current(&client->login) && options->admits(options->context, client->connection)))
+        return false;
+    login_refuse(&client->login, AUTH_REVOKED);
+    client->is_revoked = true;
+    return true;
+}
+
+// A reload may have come during the handshake.
 static void connected(struct connection *connection)
 {
     struct client *client = connection->context;
     login_identify(&client->login);
+    revoke_if_outdated(client);
     expect_something(client);
 }
 
@@ -668,11 +682,8 @@ void clients_configure(struct clients *clients, const struct config *config)
 {
     struct transport *transport = clients->options.transport;
     accounts_configure(&clients->logins.accounts, config, transport_now_ns(transport));
-    // Closing a client can free others in this list, so expired() does that.
     for (struct client *client = clients->all; client; client = client->next) {
-        if (!client->login.failed && !login_is_current(&client->login)) {
-            login_refuse(&client->login, AUTH_REVOKED);
-            client->is_revoked = true;
+        if (revoke_if_outdated(client)) {
             expect_something(client);
         } else if (timer_is_running(&client->throttle)) { // the quota may be higher now
             client->was_throttled = false;

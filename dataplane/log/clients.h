@@ -19,6 +19,9 @@ struct clients_options {
     uint64_t *requests, *produce_times;
     // More slots: by enum login_method, by enum auth_refusal, and by enum quota.
     uint64_t *logins, *refusals, *throttled;
+    // Returns true if the listener would still admit an open connection.
+    bool (*admits)(void *context, struct connection *connection);
+    void *context;
 };
 
 struct clients_figures {
@@ -42,8 +45,8 @@ void clients_stop(struct clients *clients);
 // and log, whose memory they hold. NULL is allowed.
 void clients_destroy(struct clients *clients);
 
-// Applies `config->log.users`, and holds `config`. Closes the connections whose identity changes.
-// Call it before the first clients_add().
+// Applies `config->log.users`, and holds `config`. Closes the connections whose identity changes,
+// and those that `admits` refuses. Call it before the first clients_add().
 void clients_configure(struct clients *clients, const struct config *config);
 
 // Continues the logins that waited for another thread. Call it in every turn of the transport.

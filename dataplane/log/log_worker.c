@@ -114,14 +114,36 @@ static void apply_rules(struct log_worker *worker)
     clients_configure(worker->clients, worker->rules);
 }
 
-// Takes the access rules and the users of the last reload.
+// Takes the TLS context, the access rules and the users of the last reload.
 static void take_rules(struct log_worker *worker)
 {
-    if (!atomic_load_explicit(&worker->new_rules, memory_order_relaxed))
-        return;
-    release_config(worker->rules);
-    worker->rules = atomic_exchange_explicit(&worker->new_rules, NULL, memory_order_acquire);
-    apply_rules(worker);
+    const struct config *rules =
+        worker->new_rules ? atomic_exchange(&worker->new_rules, NULL) : NULL;
+    struct tls_context *tls = worker->renewed ? atomic_exchange(&worker->renewed, NULL) : NULL;
+    if (tls) {
+        tls_context_release(worker->tls);
+        worker->tls = tls;
+    }
+    if (rules) {
+        release_config(worker->rules);
+        worker->rules = rules;
+    }
+    if (tls || rules)
+        apply_rules(worker);
+}
+
+// A connection through the data plane's own socket has no rules.
+static bool still_admits(void *context, struct connection *connection)
+{
+    const struct log_worker *worker = context;
+    const char *version = tls_version(connection);
+    if (version && *version && !tls_still_admits(worker->tls, connection))
+        return false;
+    if (worker->rules->access_rule_count == 0)
+        return true;
+    const struct transport_address peer = transport_peer_address(connection);
+    return peer.socket.any.sa_family == AF_UNIX ||
+           !admission_denies(worker->rules, &worker->rules->log.address, connection, &peer);
 }
 
 static bool is_denied(struct log_worker *worker, struct connection *connection,
@@ -138,12 +160,6 @@ static void accepted(struct listener *listener, void *context, struct connection
     if (is_denied(worker, connection, peer)) {
         connection_close(connection, true);
         return;
-    }
-    struct tls_context *renewed =
-        atomic_exchange_explicit(&worker->renewed, NULL, memory_order_acquire);
-    if (renewed) {
-        tls_context_release(worker->tls);
-        worker->tls = renewed;
     }
     uint64_t until_ns = transport_now_ns(worker->transport) + HANDSHAKE_NS;
     uint16_t port;
@@ -296,7 +312,9 @@ static enum error create(struct log_worker *worker)
                                             .produce_times = worker->counters.slots[LOG_APPEND],
                                             .logins = worker->counters.slots[LOG_LOGINS],
                                             .refusals = worker->counters.slots[LOG_AUTH_REFUSALS],
-                                            .throttled = worker->counters.slots[LOG_THROTTLED]};
+                                            .throttled = worker->counters.slots[LOG_THROTTLED],
+                                            .admits = still_admits,
+                                            .context = worker};
     if (!error)
         error = clients_create(&clients, &worker->clients);
     if (!error)

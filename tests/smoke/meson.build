@@ -119,6 +119,7 @@ gate = {
   'stream/reroute': [10, 'dataplane/stream/exchange dataplane/stream/route'],
   'stream/rewriting': [10, 'dataplane/stream/route dataplane/stream/filter'],
   'stream/stream_access': [10, 'dataplane/stream/proxy dataplane/listen'],
+  'stream/terms': [10, 'base/transport dataplane/stream/proxy dataplane/log'],
   'stream/tls_chain': [10, 'base/transport'],
   'stream/tls_trust': [10, 'base/transport dataplane/stream/upstream'],
 }

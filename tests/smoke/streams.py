@@ -9,7 +9,7 @@ import signal
 
 import harness
 from certificates import Authority
-from lab import PATIENCE, own_processor, wait_until
+from lab import PATIENCE, own_processor, run, wait_until
 from plane import Plane
 from servers import wait_for_listener
 
@@ -112,6 +112,16 @@ class StreamTest(harness.SharedLabTest):
         """curl, which knows the authority, and the plane under any name of example.test."""
         return self.curl(self.here, url, "--cacert", self.authority.file, "--connect-to",
                          f"::{HOST}:", *options, check=check)
+
+    def crl(self, name, *revoked, dates=("-crldays", "1")):
+        index = self.file("index", b"")
+        settings = self.file("ca.cnf", f"[own]\ndatabase = {index}\ndefault_md = sha256\n".encode())
+        command = ["openssl", "ca", "-config", settings, "-name", "own",
+                   "-cert", self.authority.file, "-keyfile", self.authority.key]
+        for certificate in revoked:
+            run([*command, "-revoke", certificate["chain"]])
+        run([*command, "-gencrl", *dates, "-out", self.lab.path(name)])
+        return self.lab.path(name)
 
     def file(self, name, content):
         path = self.lab.path(name)

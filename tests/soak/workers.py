@@ -1,6 +1,6 @@
 """Sixty-four workers serve TLS clients from the cache, from files and from a server with a limit,
-while the operator changes the limit and replaces the server. The limit holds for the node, and
-every request is logged."""
+while the operator changes the limit, replaces the server and switches to another backend. The limit
+holds for the node, and every request is logged."""
 
 import contextlib
 import http.client
@@ -41,9 +41,13 @@ class Replacement(Origin):
     places = threading.Semaphore(TOTAL)
 
 
-def backends(origin, total):
-    return [backend("app", servers=[{"name": "s", "address": f"localhost:{origin.port}"}],
-                    **{"total-connections": total, "queue-timeout": "1h"})]
+def site(root, name, origin, total):
+    return {"routes": [{"name": "files", "paths": ["/files/*"], "files": {"root": str(root)}},
+                       {"name": "cached", "paths": ["/cached/*"], "backend": name, "cache": "on"},
+                       {"name": "app", "backend": name}],
+            "backends": [backend(name,
+                                 servers=[{"name": "s", "address": f"localhost:{origin.port}"}],
+                                 **{"total-connections": total, "queue-timeout": "1h"})]}
 
 
 def visit(tls):
@@ -70,11 +74,7 @@ def run(soak):
         plane = start_plane(
             here, soak.build, None, authority.issue("web", "a.test"),
             stream={"cores": (soak.cores * WORKERS)[:WORKERS], "access-log": {"path": str(log)}},
-            cache={"memory": "32MiB"},
-            routes=[{"name": "files", "paths": ["/files/*"], "files": {"root": str(root)}},
-                    {"name": "cached", "paths": ["/cached/*"], "backend": "app", "cache": "on"},
-                    {"name": "app", "backend": "app"}],
-            backends=backends(origin, TOTAL))
+            cache={"memory": "32MiB"}, **site(root, "blue", origin, TOTAL))
         config = json.loads(pathlib.Path(plane.file).read_text(encoding="utf-8"))
         watch = soak.watch(lambda: [plane.process.pid])
         with contextlib.ExitStack() as stack, here.entered():
@@ -85,8 +85,10 @@ def run(soak):
             soak.begin()
             for number in range(1, rounds + 1):
                 soak.at(number / rounds)
-                changed = backends((origin, replacement)[number // 2 % 2], TOTAL - number % 3)
-                plane.reload({**config, "backends": changed})
+                # The backend changes only together with the server, whose limit it holds.
+                plane.reload({**config, **site(root, ("blue", "green")[(number + 2) // 4 % 2],
+                                               (origin, replacement)[number // 2 % 2],
+                                               TOTAL - number % 3)})
             watch.judge()
     times = [seconds for client in clients for seconds in client.done]
     soak.report(Row("64-workers", CLIENTS, len(times), latencies=times), watch)

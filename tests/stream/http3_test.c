@@ -448,6 +448,20 @@ static void a_reload_without_http3_lets_requests_finish(void **state)
     close(server);
 }
 
+static void a_connection_drains_when_an_access_rule_denies_it(void **state)
+{
+    start("");
+    assert_contains(response_of(request(HEAD("GET", "/own"), true)), ":status 200");
+    rig_change_to(&rig, configuration(NULL, "http3: on",
+                                      "access: [{name: r, action: deny, from: [10.0.0.0/8]}]\n"));
+    assert_contains(response_of(request(HEAD("GET", "/own"), true)), ":status 200");
+    assert_int_equal(quic_goaways(&client), 0);
+    rig_change_to(&rig, configuration(NULL, "http3: on",
+                                      "access: [{name: r, action: deny, from: [127.0.0.0/8]}]\n"));
+    assert_contains(response_of(request(HEAD("GET", "/own"), true)), ":status 421");
+    QUIC_AWAIT(&client, client.closed);
+}
+
 static void a_drained_node_serves_a_new_connection_for_a_second(void **state)
 {
     rig_open_as(&rig, configuration(NULL, "http3: on", ""));
@@ -634,6 +648,7 @@ int main(void)
         cmocka_unit_test_teardown(a_flood_of_cancellations_closes_the_connection, stop),
         cmocka_unit_test_teardown(max_streams_makes_a_client_wait, stop),
         cmocka_unit_test_teardown(a_reload_without_http3_lets_requests_finish, stop),
+        cmocka_unit_test_teardown(a_connection_drains_when_an_access_rule_denies_it, stop),
         cmocka_unit_test_teardown(a_download_survives_a_smaller_path_mtu, stop),
         cmocka_unit_test_teardown(a_drained_node_serves_a_new_connection_for_a_second, stop),
         cmocka_unit_test_teardown(rules_and_bans_follow_the_address, stop),

@@ -109,7 +109,7 @@ static const struct schema_field stream_fields[] = {
      .absent = "no limit",
      .help = "How long the old process keeps its connections after `weirctl upgrade`. It then "
              "closes the idle ones, and gives the others `stop-timeout`. Keep it above the "
-             "listeners' `idle-timeout`."},
+             "listeners' `idle-timeout`. It also limits a connection that a reload drains."},
     {.key = "decode-paths",
      .type = SCHEMA_WORD,
      AT(config_stream, decode_paths),

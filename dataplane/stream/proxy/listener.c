@@ -148,6 +148,10 @@ static void accepted(struct listener *acceptor, void *context, struct connection
     if (listener->retired_ns) {
         const struct config_peer local = proxy_local_peer(connection);
         struct proxy_listener *heir = proxy_listener_at(listener->proxy, &local);
+        if (!heir && listener->lingers) {
+            connection_close(connection, true);
+            return;
+        }
         listener = heir ? heir : listener;
     }
     upstream_pool_make_room(&listener->proxy->upstream);
@@ -251,6 +255,14 @@ void proxy_listeners_close(struct proxy *proxy)
     }
 }
 
+static void stop_accepting(struct proxy_listener *listener)
+{
+    for (uint32_t i = 0; i < listener->socket_count; i++) {
+        listener->sockets[i].fd = -1;
+        listener_retire(listener->sockets[i].acceptor);
+    }
+}
+
 void proxy_listeners_expire(struct proxy *proxy)
 {
     for (struct proxy_listener *listener = proxy->listeners, *next; listener; listener = next) {
@@ -259,22 +271,43 @@ void proxy_listeners_expire(struct proxy *proxy)
         if (!listener->retired_ns || listener->socket_count == 0)
             continue;
         // The connections must have been reviewed after the end, or they would stay open.
-        if (proxy->sweep.began_ns >= end_ns)
+        bool is_over = proxy->sweep.began_ns >= end_ns;
+        if (is_over && listener->sockets[0].fd < 0) {
             close_listener(listener);
-        else
-            sweep_again_at(proxy, end_ns);
+            continue;
+        }
+        if (is_over)
+            stop_accepting(listener);
+        sweep_again_at(proxy, end_ns);
     }
 }
 
-// The listener stays for its grace period, because other workers may still hand sockets to it.
+// Returns true if the newest configuration listens at some of the addresses of a retired listener.
+static bool has_heir(const struct proxy_listener *listener)
+{
+    const struct config_endpoint *own = &listener->config->address;
+    const struct config *config = listener->proxy->generation->config;
+    const struct ip_address any = {.bytes = {0}}, any_v4 = ip_from_v4(any.bytes);
+    bool is_wildcard = ip_equal(&own->address, &any) || ip_equal(&own->address, &any_v4);
+    for (uint32_t i = 0; is_wildcard && !own->path && i < config->listener_count; i++) {
+        if (config->listeners[i].address.port == own->port)
+            return true;
+    }
+    return proxy_listener_at(listener->proxy, &(struct config_peer){own->address, own->port});
+}
+
+// A listener stays for its grace period, because other workers may still hand sockets to it.
+// TCP_DEFER_ACCEPT keeps a client that has sent nothing yet out of the accept queue, and closing
+// the socket would reset it. If another listener can serve such clients, the socket stays open too.
 static void retire(struct proxy_listener *listener)
 {
     listener->retired_ns = transport_now_ns(listener->proxy->transport);
+    listener->lingers = has_heir(listener);
     close_udp(listener);
-    for (uint32_t i = 0; i < listener->socket_count; i++) {
-        listener->sockets[i].fd = -1;
-        listener_retire(listener->sockets[i].acceptor);
-    }
+    for (uint32_t i = 0; listener->lingers && i < listener->socket_count; i++)
+        listener_defer(listener->sockets[i].acceptor, false);
+    if (!listener->lingers)
+        stop_accepting(listener);
 }
 
 void proxy_listeners_adopt(struct proxy *proxy, struct generation *before)

@@ -65,6 +65,7 @@ struct proxy_listener {
     struct listener_counts *counts; // the counters of its current name
     void *udp_state;                // NULL: it has no UDP port
     uint64_t retired_ns;            // when a reload removed its address; 0: none has
+    bool lingers;                   // it is retired, and accepts only for other listeners
     uint32_t socket_count;          // 0: the listener is closed
     struct proxy_socket sockets[];
 };

@@ -1,5 +1,6 @@
 """Access rules on listeners and on the log, and configuration warnings at startup and reload."""
 
+import contextlib
 import socket
 
 import harness
@@ -7,12 +8,13 @@ from streams import HOST, PLAIN, StreamTest, configuration
 
 BROKER = 9092
 FRIEND, STRANGER = "127.0.0.2", "127.0.0.3"
+API_VERSIONS = bytes.fromhex("0000000a0012000000000001ffff")
 
 # Prints whether the peer answers an HTTP request, or on the log's port an ApiVersions request.
 PROBE = f"""
 import socket, sys
 source, host, port = sys.argv[1], sys.argv[2], int(sys.argv[3])
-kafka = bytes.fromhex("0000000a0012000000000001ffff")
+kafka = {API_VERSIONS!r}
 try:
     with socket.create_connection((host, port), 10, (source, 0)) as peer:
         peer.sendall(kafka if port == {BROKER} else b"GET / HTTP/1.1\\r\\nHost: a\\r\\n\\r\\n")
@@ -61,6 +63,23 @@ class StreamAccess(StreamTest):
         for port in PLAIN, BROKER:
             self.assertFalse(self.serves(FRIEND, port))
             self.assertTrue(self.serves(STRANGER, port))
+
+    def test_a_reload_closes_only_the_connections_that_it_denies(self):
+        plane = self.stream_plane(self.configuration())
+        requests = {PLAIN: b"GET / HTTP/1.1\r\nHost: a\r\n\r\n", BROKER: API_VERSIONS}
+        with self.here.entered():
+            clients = {(source, port): self.enterContext(
+                socket.create_connection((HOST, port), 30, (source, 0)))
+                for source in (FRIEND, STRANGER) for port in requests}
+        for (_, port), client in clients.items():
+            client.sendall(requests[port])
+            self.assertTrue(client.recv(4096))
+        plane.reload(self.configuration({"name": "one", "action": "deny", "from": [STRANGER]}))
+        for port, request in requests.items():
+            with contextlib.suppress(ConnectionError):
+                self.assertEqual(b"", clients[STRANGER, port].recv(1))
+            clients[FRIEND, port].sendall(request)
+            self.assertTrue(clients[FRIEND, port].recv(1))
 
     def test_a_wildcard_listener_is_matched_by_the_address_that_was_connected_to(self):
         self.stream_plane(self.configuration({"name": "one", "action": "deny", "to": "127.0.0.9"}))

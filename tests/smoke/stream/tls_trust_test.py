@@ -21,16 +21,6 @@ frontend server
 
 
 class Trust(StreamTest):
-    def crl(self, name, *revoked, dates=("-crldays", "1")):
-        index = self.file("index", b"")
-        settings = self.file("ca.cnf", f"[own]\ndatabase = {index}\ndefault_md = sha256\n".encode())
-        command = ["openssl", "ca", "-config", settings, "-name", "own",
-                   "-cert", self.authority.file, "-keyfile", self.authority.key]
-        for certificate in revoked:
-            run([*command, "-revoke", certificate["chain"]])
-        run([*command, "-gencrl", *dates, "-out", self.lab.path(name)])
-        return self.lab.path(name)
-
     def test_requests_and_health_checks_use_the_same_trust(self):
         server = self.authority.issue("server", HOST)
         pem = self.file("both.pem", b"".join(pathlib.Path(each).read_bytes()

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/os/clock.h"
+#include "base/transport/handover.h"
 #include "base/transport/transport.h"
 #include "tests/test.h"
 
@@ -135,12 +136,40 @@ static void a_connection_outlives_the_process_that_it_woke(void **state)
     close(fd);
 }
 
+static void a_retired_listener_admits_its_queue_and_closes_its_socket(void **state)
+{
+    static const struct listener_user user = {.accepted = accepted, .refused = refused};
+    const struct transport_options options = {.connections = 16, .memory_bytes = 4U << 20};
+    char errbuf[RING_WHY_SIZE];
+    struct transport_address address;
+    int fd = listen_anywhere(&address), clients[3];
+    struct transport *transport;
+    struct listener *listener;
+    struct seen seen = {.accepted = 0};
+    assert_int_equal(transport_create(&options, &transport, errbuf), ERROR_NONE);
+    assert_int_equal(transport_listen(transport, fd, &user, &seen, &listener), ERROR_NONE);
+    for (size_t i = 0; i < 3; i++)
+        clients[i] = socket(AF_UNIX, SOCK_STREAM, 0);
+    for (size_t i = 0; i < 2; i++)
+        assert_return_code(connect(clients[i], &address.socket.any, address.size), errno);
+    listener_retire(listener);
+    while (!transport_stop_accepting(transport))
+        turn(transport);
+    assert_int_equal(seen.accepted, 2);
+    assert_int_equal(connect(clients[2], &address.socket.any, address.size), -1);
+    listener_close(listener);
+    transport_destroy(transport);
+    for (size_t i = 0; i < 3; i++)
+        close(clients[i]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(who_finds_no_room_waits_for_it),
         cmocka_unit_test(accepting_pauses_while_memory_is_full),
         cmocka_unit_test(a_connection_outlives_the_process_that_it_woke),
+        cmocka_unit_test(a_retired_listener_admits_its_queue_and_closes_its_socket),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
