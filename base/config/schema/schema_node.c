@@ -77,8 +77,9 @@ static const struct schema_field flows_fields[] = {
      .least = 100 * MILLISECOND,
      .most = 7 * DAY,
      .initial = "10s",
-     .help = "Idle timeout of a TCP flow whose handshake is incomplete, or that was picked up "
-             "mid-stream."},
+     .help =
+         "Idle timeout of a TCP flow whose handshake is incomplete, or that was picked up "
+         "mid-stream. The latter gets `tcp-established` if its pool has just left `stateless`."},
     {.key = "tcp-established",
      .type = SCHEMA_DURATION,
      AT(config_flows, tcp_established_ns),

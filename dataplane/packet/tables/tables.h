@@ -126,8 +126,17 @@ struct tables_service {
     uint8_t quic_config_ids; // a bit for each config ID of its `quic-lb`
     struct config_port_range ports;
     uint16_t next_wide; // slot of the next wide service with this address and protocol; 0: none
+    // The time until which connections from a stateless period may lack a flow. UINT64_MAX: that
+    // period has not ended. 0: there was none, or it ended more than `tcp-established` ago.
+    uint64_t untracked_until_ns;
     char name[CONFIG_NAME_SIZE];
 };
+
+// Returns true if a VIP has recently left `stateless`, so that mid-stream segments are expected.
+static inline bool tables_adopts(const struct tables_service *service)
+{
+    return service->untracked_until_ns != 0 && service->untracked_until_ns != UINT64_MAX;
+}
 
 static inline bool tables_has_range(const struct tables_service *service)
 {
@@ -242,7 +251,8 @@ struct tables {
     bool has_removed_members;
     bool has_wide_services;
     bool has_stateless_pools;
-    uint32_t affinity_min_ms; // the shortest affinity timeout; 0: no pool has affinity
+    bool has_adopting_services; // see tables_adopts()
+    uint32_t affinity_min_ms;   // the shortest affinity timeout; 0: no pool has affinity
     uint8_t route_generation; // another one when routes change: remembered ways are looked up anew
     uint32_t workers;
     uint16_t burst_size;               // at most STAGE_BURST
@@ -282,7 +292,7 @@ struct tables {
     uint32_t udp_listener_count;
     struct l4_limits *limits; // NULL: no VIP or pool has a rate limit
     struct rules *rules;      // NULL: without any
-    uint64_t next_share_ns;   // when a member that warms up is to get more; 0: never
+    uint64_t next_share_ns;   // the next step of a slow start, or end of an adoption; 0: never
     uint64_t next_path_ns;    // when a path's MTU is to be forgotten; 0: never
 
     const _Atomic bool *adopted; // borrowed; by the slot of a peer's local address
@@ -318,7 +328,7 @@ struct tables_context {
 
     const struct siphash_key *cookie_secret; // of the previous process, or NULL
     enum tables_word (*said)(void *context, const char *pool, const char *member);
-    // Whether a server was its pool's current one before a restart. May be NULL.
+    // Whether a server was its pool's current one before a restart or a rename. May be NULL.
     bool (*was_current)(void *context, const char *pool, const char *member);
     // Flows that workers hold towards a member's slot, of a service's slot, from a local address's.
     uint64_t (*member_flows)(void *context, uint32_t slot);

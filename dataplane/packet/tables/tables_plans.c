@@ -80,6 +80,30 @@ static void plan_service(const struct tables *tables, uint32_t slot, struct vip_
                        limits->connections.count + limits->server_connections.count > 0, plan);
 }
 
+// A VIP adopts connections for `tcp-established` after its pool has left `stateless`. A connection
+// that is silent for longer would have lost its flow too.
+static void plan_adoption(struct compiler *compiler, uint32_t slot)
+{
+    struct tables *tables = compiler->tables;
+    struct tables_service *service = &tables->services[slot];
+    const struct tables *previous = compiler->context->previous;
+    const uint64_t now_ns = compiler->context->now_ns;
+    uint64_t until_ns = previous && slot < previous->service_limit
+                            ? previous->services[slot].untracked_until_ns
+                            : 0;
+    if (service->pool && service->pool->stateless)
+        until_ns = UINT64_MAX;
+    else if (!service->pool || config_forward_two_way(service->pool->forward) || until_ns <= now_ns)
+        until_ns = 0;
+    else if (until_ns == UINT64_MAX && service->pool->second_chance == 0) // else it picks up none
+        until_ns = now_ns + compiler->config->node.flows.tcp_established_ns;
+    service->untracked_until_ns = until_ns;
+    if (!tables_adopts(service))
+        return;
+    tables->has_adopting_services = true;
+    tables_step_at(&tables->next_share_ns, until_ns);
+}
+
 enum error tables_compile_plans(struct compiler *compiler)
 {
     struct tables *tables = compiler->tables;
@@ -88,6 +112,7 @@ enum error tables_compile_plans(struct compiler *compiler)
                                   (tables->service_limit + 1) * sizeof(struct vip_plan));
     if (!tables->plans)
         return tables_out_of_memory(compiler);
+    tables->has_adopting_services = false;
     for (uint32_t slot = 0; slot < tables->service_limit; slot++) {
         struct vip_plan *plan = &tables->plans[slot];
         *plan = (struct vip_plan){.steps = 0};
@@ -104,6 +129,7 @@ enum error tables_compile_plans(struct compiler *compiler)
         if (tables->limits && previous && slot < previous->service_limit)
             plan->steps |= previous->plans[slot].steps & PLAN_COUNTS_FLOWS;
         plan_service(tables, slot, plan);
+        plan_adoption(compiler, slot);
     }
     return ERROR_NONE;
 }

@@ -293,6 +293,23 @@ static void count_flows(struct stage *stage, const struct admissions *batch, uin
     }
 }
 
+// Gives the timeout of an established flow to the flows in `set`, which begin in mid-stream, if
+// their VIPs adopt connections. They stay embryonic, so a flood of ACKs evicts no confirmed flow.
+static __attribute__((noinline)) void adopt_flows(struct stage *stage,
+                                                  const struct admissions *batch, uint32_t set)
+{
+    const struct tables *tables = stage->tables;
+    while (set) {
+        const size_t i = bitset_pop(&set);
+        if (!tables_adopts(&tables->services[batch->keys->endpoints[i]]))
+            continue;
+        const struct flow_key key = flow_burst_key(batch->keys, i);
+        struct flow *flow = flow_entry(stage->flows, &key); // a later insertion may have moved it
+        if (flow)
+            flow->expires_ms += flow_adoption_extra_ms(tables);
+    }
+}
+
 void admit_create(struct stage *stage, struct admissions *batch)
 {
     const uint32_t two_way = batch->accepted & servers_two_way(&batch->servers);
@@ -318,8 +335,11 @@ void admit_create(struct stage *stage, struct admissions *batch)
     };
     for (size_t g = 0; g < COUNT_OF(groups); g++) {
         const uint32_t group = set & groups[g].set & batch->accepted;
-        if (group)
-            insert_flows(stage, batch, &sides, group, groups[g].state, has_room);
+        if (!group)
+            continue;
+        insert_flows(stage, batch, &sides, group, groups[g].state, has_room);
+        if (groups[g].state == FLOW_TCP_PICKED_UP && unlikely(stage->tables->has_adopting_services))
+            adopt_flows(stage, batch, group & ~(two_way | batch->untracked));
     }
     count_flows(stage, batch, set & batch->accepted & ~batch->untracked);
 }

@@ -90,6 +90,14 @@ static inline int32_t flow_silent_ms(const struct stage *stage, const struct flo
     return (int32_t)(stage->now_ms - (flow_expires_ms(stage->flows, flow) - timeout_ms));
 }
 
+// Returns how much longer than other mid-stream flows an adopted one lasts (tables_adopts()).
+static inline uint32_t flow_adoption_extra_ms(const struct tables *tables)
+{
+    const uint32_t *timeouts_ms = tables->timeouts_ms;
+    return RTE_MAX(timeouts_ms[FLOW_TCP_ESTABLISHED], timeouts_ms[FLOW_TCP_PICKED_UP]) -
+           timeouts_ms[FLOW_TCP_PICKED_UP];
+}
+
 // Returns true if a flow only waits for its timeout, so that another one may take its reply key.
 static inline bool flow_is_over(const struct stage *stage, const struct flow *flow)
 {

@@ -186,6 +186,10 @@ bool flow_follow(struct stage *stage, struct flow *flow, const struct wire_segme
     enum flow_state before = flow_state_of(stage->flows, flow);
     bool udp = flow_is_udp(before), both = flow->flags & FLOW_TWO_WAY;
     int32_t age_ms = flow_silent_ms(stage, flow, before);
+    // An adopted flow has a longer timeout than its state, also after the VIP has stopped adopting.
+    if (before == FLOW_TCP_PICKED_UP && !both &&
+        (age_ms < 0 || tables_adopts(&stage->tables->services[endpoint])))
+        age_ms += (int32_t)flow_adoption_extra_ms(stage->tables);
     enum flow_state after = udp ? next_udp_state(stage, flow, before, age_ms)
                                 : next_tcp_state(stage, flow, before, says, age_ms);
     if (both && after == before && age_ms >= RETRY_MIN_MS)
