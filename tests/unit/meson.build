@@ -62,7 +62,7 @@ unit_tests = [
     'rigs': ['base/config/generate.c', 'base/config/texts.c'],
     'shared': ['acme', 'anchors', 'authentication', 'cache', 'cgi', 'content', 'cors', 'defaults',
       'devices', 'diff', 'discover', 'edit', 'generated', 'guards', 'health', 'identity',
-      'log_users', 'nodes', 'postgres', 'print', 'quic_lb', 'rate_limits', 'read', 'routes',
+      'log_users', 'nodes', 'postgres', 'print', 'quic_lb', 'rate_limits', 'read', 'renames', 'routes',
       'secrets', 'spelling', 'stored', 'transfer', 'validate', 'vrrp', 'warn', 'wide', 'within']},
   {'dir': 'base/eviction', 'suite': ['base'], 'deps': [eviction_dep],
     'separate': ['policy'], 'overrides': {'policy': {'name': 'eviction'}}},
