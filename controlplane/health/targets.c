@@ -314,6 +314,19 @@ static void keep(struct target *target, const struct target *before)
         vip_round_keep(&target->round, &before->round);
 }
 
+// Lets the running targets of renamed servers be found by the keys of `config`.
+static enum error follow_renames(struct targets *targets, const struct config *config)
+{
+    struct config_renames renames;
+    if (!config || targets->count == 0)
+        return ERROR_NONE;
+    enum error error = config_renames_init(&renames, targets->config, config);
+    if (!error)
+        targets_rename(targets->all, targets->count, &renames, targets->numbers[0]);
+    config_renames_fini(&renames);
+    return error;
+}
+
 enum error targets_use(struct targets *targets, struct config *config,
                        const struct targets_hosts *hosts, uint64_t now_ns)
 {
@@ -322,6 +335,10 @@ enum error targets_use(struct targets *targets, struct config *config,
     enum error error = targets_read(config, hosts, targets->numbers[0], &all, &count);
     if (error)
         return error;
+    if ((error = follow_renames(targets, config))) {
+        free(all);
+        return error;
+    }
     timer_wheel_init(&targets->wheel, TICK_NS, now_ns);
     targets->first_due = targets->first_changed = NULL;
     targets->last_due = &targets->first_due;

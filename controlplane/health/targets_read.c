@@ -68,6 +68,18 @@ struct list {
     uint32_t count;
 };
 
+static uint64_t full_key(const struct target *target, uint64_t node)
+{
+    uint64_t key = mix_payloads(key_of(target), target->how);
+    if (target->connections && target->connections->protocol == CONFIG_SERVER_HTTP2)
+        key = siphash_text(key, "http2");
+    if (target->connections && config_protocol_is_cgi(target->connections->protocol))
+        key = siphash_text(key + target->connections->protocol, "cgi");
+    if (target->round.config)
+        key = siphash_text(key, "via-vip");
+    return is_node_local(&target->at) ? key ^ node : key;
+}
+
 static void add(struct list *list, struct target target)
 {
     target.place = list->count++;
@@ -77,15 +89,7 @@ static void add(struct list *list, struct target target)
         target.at.port = target.how->port;
     if (list->port != 0 && !target.at.path)
         target.at.port = list->port;
-    target.key = mix_payloads(key_of(&target), target.how);
-    if (target.connections && target.connections->protocol == CONFIG_SERVER_HTTP2)
-        target.key = siphash_text(target.key, "http2");
-    if (target.connections && config_protocol_is_cgi(target.connections->protocol))
-        target.key = siphash_text(target.key + target.connections->protocol, "cgi");
-    if (target.round.config)
-        target.key = siphash_text(target.key, "via-vip");
-    if (is_node_local(&target.at))
-        target.key ^= list->node;
+    target.key = full_key(&target, list->node);
     list->all[target.place] = target;
 }
 
@@ -119,6 +123,22 @@ struct target *targets_find(struct target *all, uint32_t count, uint64_t key)
 {
     const struct target wanted = {.key = key};
     return count ? bsearch(&wanted, all, count, sizeof(*all), by_key) : NULL;
+}
+
+void targets_rename(struct target *all, uint32_t count, const struct config_renames *renames,
+                    uint64_t node)
+{
+    for (struct target *target = all; target < all + count; target++) {
+        const struct config_rename *rename =
+            config_renames_find(renames, target->pool, target->member);
+        if (!rename || !rename->keeps_address)
+            continue;
+        target->pool = rename->to.pool;
+        target->member = rename->to.server;
+        target->key = full_key(target, node);
+        target->under_way = false; // the result would have the old key
+    }
+    qsort(all, count, sizeof(*all), by_key);
 }
 
 static struct vip_round first_round(const struct config *config, uint32_t index, const char *server,

@@ -378,6 +378,40 @@ static void who_is_in_maintenance_is_not_checked(void **state)
     targets_destroy(targets);
 }
 
+#define CHECKED(backend, server)                                        \
+    "  - {name: " backend ", health: {check: tcp, fall: 1, rise: 2},\n" \
+    "     servers: [{name: " server ", address: '10.0.0.1:80'}]}\n"
+#define BACKENDS(text) read_config("node: {name: n}\nbackends:\n" text)
+
+static void a_verdict_follows_a_rename(void **state)
+{
+    struct targets *targets;
+    uint32_t count;
+    assert_int_equal(targets_create("a", 1, 0, &targets), ERROR_NONE);
+    targets_use(targets, BACKENDS(CHECKED("app", "s1")), NULL, 0);
+    targets_turn(targets, SECOND);
+    targets_judge(targets, targets_due(targets)->key, NULL, "refused", SECOND);
+    targets_turn(targets, 60 * SECOND);
+    assert_non_null(targets_due(targets)); // its result gets lost
+
+    targets_use(targets, BACKENDS(CHECKED("shop", "web1")), NULL, 60 * SECOND);
+    const struct target *target = targets_all(targets, &count);
+    assert_string_equal(target->member, "web1");
+    assert_string_equal(target->reason, "refused");
+    for (uint64_t now_ns = 120 * SECOND; now_ns <= 180 * SECOND; now_ns += 60 * SECOND) {
+        assert_int_equal(target->verdict, HEALTH_DOWN); // until `rise` checks have passed
+        targets_turn(targets, now_ns);
+        assert_ptr_equal(targets_due(targets), target);
+        targets_judge(targets, target->key, NULL, NULL, now_ns);
+    }
+    assert_int_equal(target->verdict, HEALTH_UP);
+
+    targets_use(targets, BACKENDS(CHECKED("shop", "web1") CHECKED("other", "web1")), NULL,
+                180 * SECOND);
+    assert_int_equal(targets_counts(targets)[HEALTH_UNKNOWN], 1);
+    targets_destroy(targets);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -391,6 +425,7 @@ int main(void)
         cmocka_unit_test(what_says_nothing_changes_nothing),
         cmocka_unit_test(a_hint_brings_a_check_at_once),
         cmocka_unit_test(keeps_what_it_knows_of_who_stays),
+        cmocka_unit_test(a_verdict_follows_a_rename),
         cmocka_unit_test(who_is_in_maintenance_is_not_checked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
