@@ -61,7 +61,8 @@ struct daemon {
     struct precompile precompile;
     bool reload_signalled;             // by SIGHUP, and postponed
     json_t *file_stamps;               // of the files in use (files.h); owned, or NULL
-    json_t *drains;                    // of drains.c; owned, or NULL
+    json_t *drains;                    // of drains.c; owned
+    json_t *discarded;                 // of state/renames.c; owned, or NULL
     struct purge_commit *purge_commit; // of cache_purge.c; owned, NULL before the first purge
     struct daemon_sync *sync;          // of sync.c; owned, NULL without `flow-sync`
     struct daemon_health health;
@@ -193,8 +194,8 @@ struct health_name *failover_load(struct daemon *daemon, size_t *count);
 // Stores them if they have changed.
 void failover_turn(struct daemon *daemon, uint64_t now_ns);
 
-// drains.c: reads the stored drains before the planes start. The caller frees the list, which may
-// be NULL; its names are valid until the drains change.
+// drains.c: reads the stored drains before the planes start. The caller frees the list, whose
+// names are valid until the drains change.
 struct health_name *drains_load(struct daemon *daemon, size_t *count);
 // Applies the drains to the running configuration, and ends local drains of servers that are gone.
 void drains_reapply(struct daemon *daemon);

@@ -576,6 +576,7 @@ int main(int argc, char **argv)
     free(socket_path);
     free(daemon.state_prefix);
     json_decref(daemon.drains);
+    json_decref(daemon.discarded);
     json_decref(daemon.failover.servers);
     json_decref(daemon.file_stamps);
     config_destroy(daemon.rehearsed);

@@ -12,6 +12,7 @@
 #include "dataplane/daemon/config/files.h"
 #include "dataplane/daemon/network/arp.h"
 #include "dataplane/daemon/state/flow_state.h"
+#include "dataplane/daemon/state/renames.h"
 #include "dataplane/daemon/upgrade/retired.h"
 #include "dataplane/stream/cache/cache.h"
 
@@ -400,14 +401,19 @@ static const struct service sync_service = {.handover = HANDOVER_NOTHING,
                                             .prepare = prepare_sync,
                                             .commit = commit_sync,
                                             .withdraw = sync_stop};
+static const struct service renames_service = {.handover = HANDOVER_NOTHING,
+                                               .prepare = renames_prepare,
+                                               .commit = renames_commit,
+                                               .cancel = renames_cancel};
 
 // BGP and VRRP fork processes that stay root. The access log may go to the log, so the stream plane
-// starts after it. An upgrade takes the ports last, because that pauses the traffic.
+// starts after it. An upgrade takes the ports last, because that pauses the traffic. Renames
+// are committed after both planes have applied them.
 const struct service *const daemon_services[] = {
-    &host_service,       &retired_service, &bgp_service,     &vrrp_service,
-    &privileges_service, &bans_service,    &health_service,  &drains_service,
-    &failover_service,   &acme_service,    &packets_service, &log_service,
-    &flows_service,      &streams_service, &ports_service,   &sync_service,
+    &host_service,    &retired_service, &bgp_service,    &vrrp_service,     &privileges_service,
+    &bans_service,    &health_service,  &drains_service, &failover_service, &acme_service,
+    &packets_service, &log_service,     &flows_service,  &streams_service,  &ports_service,
+    &sync_service,    &renames_service,
 };
 
 const size_t daemon_service_count = COUNT_OF(daemon_services);

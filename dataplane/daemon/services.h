@@ -11,6 +11,7 @@
 struct service_change {
     const struct config *config;
     struct streams_plan *streams;
+    struct renames_plan *renames;
     struct tls_context *log_tls;
     struct transfer_plan *transfer;
     struct siphash_key sync_key;

@@ -225,6 +225,41 @@ void health_track(struct health_table *table, uint32_t slot, const struct health
         track_addresses(table, entry, server);
 }
 
+static void copy_verdict(struct health *entry, const struct health *from)
+{
+    entry->held = from->held;
+    entry->is_busy = from->is_busy;
+    entry->known = from->known;
+    entry->fresh = from->fresh;
+    memcpy(entry->why, from->why, sizeof(entry->why));
+    set_state(entry, is_down(from), from->since_ms);
+}
+
+void health_inherit(struct health_table *table,
+                    uint32_t (*slot_of)(const void *context, const char *pool, const char *member),
+                    const void *context)
+{
+    const struct config_renames *renames = table->context ? table->context->renames : NULL;
+    for (uint32_t i = 0; renames && i < renames->count; i++) {
+        const struct config_rename *rename = &renames->items[i];
+        if (!rename->keeps_address)
+            continue;
+        const struct health *old =
+            &table->members[slot_of(context, rename->from.pool, rename->from.server)];
+        struct health *server =
+            &table->members[slot_of(context, rename->to.pool, rename->to.server)];
+        if (!old->checked || !server->checked) // also if they belong to the other plane
+            continue;
+        for (struct health *entry = NULL; (entry = next_entry(server, entry));) {
+            const struct health *from = entry == server ? old : find_address(old, entry->key);
+            if (from)
+                copy_verdict(entry, from);
+        }
+        summarize(server);
+        health_announce(table);
+    }
+}
+
 void health_end_round(struct health_table *table)
 {
     for (uint32_t slot = 0; slot < table->limit; slot++) {

@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/config/model/model.h"
+#include "base/config/model/renames.h"
 #include "base/error.h"
 
 #define HEALTH_WHY_SIZE      128
@@ -54,10 +54,13 @@ struct health_context {
     bool is_upgrade;             // `saved` comes from a running process, so it is up to date
     struct health_record *saved; // verdicts of the previous run, sorted by key; or NULL
     size_t saved_count;
-    const struct health_name *drained; // servers that start drained; set only during the start
+    // The rest is set only during the start and during a reload. The planes apply it before the new
+    // configuration gets traffic.
+    const struct health_name *drained; // all servers that are drained by command
     size_t drained_count;
-    const struct health_name *current; // servers kept by `failback: off`; only during the start
+    const struct health_name *current; // servers kept by `failback: off`
     size_t current_count;
+    const struct config_renames *renames; // NULL during the start
 };
 
 struct health_table {
@@ -106,6 +109,12 @@ void health_table_fini(struct health_table *table);
 // Binds a slot to a server before workers use it. If the endpoint is new, or checks were switched
 // on or off, the previous verdict is dropped. health_review() must follow.
 void health_track(struct health_table *table, uint32_t slot, const struct health_server *server);
+
+// Gives each renamed server that keeps its address the verdicts of its old name. Both names must be
+// tracked, so call it before health_end_round(). `slot_of` is as for health_hear().
+void health_inherit(struct health_table *table,
+                    uint32_t (*slot_of)(const void *context, const char *pool, const char *member),
+                    const void *context);
 
 // Retires the servers that were not tracked since the previous call: if one returns, it is new.
 // Until then its state stays visible to workers that still use the old configuration.

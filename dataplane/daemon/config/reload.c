@@ -16,6 +16,7 @@
 #include "dataplane/daemon/daemon.h"
 #include "dataplane/daemon/network/arp.h"
 #include "dataplane/daemon/services.h"
+#include "dataplane/daemon/state/renames.h"
 #include "dataplane/stream/worker/services.h"
 #include "storage/transfer/transfer.h"
 
@@ -372,7 +373,7 @@ void daemon_reload(void *context, const json_t *arguments, struct ipc_reply *rep
         daemon_reopen_log(daemon); // log rotation must not depend on the state of other files
         return;
     }
-    drains_reapply(daemon);
+    renames_report(daemon, reply->result);
     if (json_array_size(json_object_get(reply->result, "changes")) == 0)
         warnings_add_assembled(reply->result, daemon);
     if (is_managed)
@@ -441,4 +442,5 @@ void daemon_rehearse(void *context, const json_t *arguments, struct ipc_reply *r
     warnings_add_change(reply->result, daemon->config_path, config,
                         config_warn_of_change(daemon->config, config, &warning) ? &warning : NULL);
     warnings_add_loaded(reply->result, daemon, config);
+    renames_forecast(daemon, config, reply->result);
 }

@@ -3,7 +3,14 @@
 //
 // A record is {"pool", "member", "drained", "version", "local"}. `version` is that of the last
 // cluster command applied to the server, or 0. A version is applied once, so a later local command
-// wins. `local` is true after such a command.
+// wins. `local` is true after such a command. `daemon.drains` has the records by both names, and
+// the file has them as an array.
+//
+// A rename moves a drain to the record of the new name. If the drain is the cluster's, that record
+// gets "from": {"pool", "member", "version"}, the cluster's entry for the old name. Each reply to
+// the control plane lists the move until the cluster has replaced that entry.
+#include "dataplane/daemon/state/drains.h"
+
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,10 +22,10 @@
 #include "base/memory.h"
 #include "base/os/file.h"
 #include "base/placement/moves.h"
-#include "dataplane/daemon/daemon.h"
 #include "dataplane/daemon/state/state_file.h"
 
 #define FILE_MODE      0640
+#define KEY_SIZE       512 // for two of the cluster's names
 #define CONFIGURED_OUT "the configuration keeps this server out of service by its `state`"
 
 // What became of a drain or undrain.
@@ -81,37 +88,52 @@ static struct effect apply(struct daemon *daemon, const json_t *names, bool drai
     return effect;
 }
 
-// Returns the record of the server in `names`, which is added if there is none.
-static json_t *need_record(struct daemon *daemon, const json_t *names)
+static const char *key_of(const char *pool, const char *member, char key[static KEY_SIZE])
 {
-    json_t *pool = json_object_get(names, "pool"), *member = json_object_get(names, "member"),
-           *record;
-    size_t index;
-    if (!daemon->drains)
-        daemon->drains = json_array();
-    json_array_foreach(daemon->drains, index, record)
-    {
-        if (json_equal(json_object_get(record, "pool"), pool) &&
-            json_equal(json_object_get(record, "member"), member))
-            return record;
+    (void)snprintf(key, KEY_SIZE, "%s %s", pool, member);
+    return key;
+}
+
+static const char *key_of_names(const json_t *names, char key[static KEY_SIZE])
+{
+    return key_of(get_text_or(names, "pool", ""), get_text_or(names, "member", ""), key);
+}
+
+// Returns the record of a server, which is added if there is none.
+static json_t *need_record(json_t *records, const char *pool, const char *member)
+{
+    char key[KEY_SIZE];
+    json_t *record = json_object_get(records, key_of(pool, member, key));
+    if (!record) {
+        record = json_pack("{s:s, s:s, s:b, s:i}", "pool", pool, "member", member, "drained", false,
+                           "version", 0);
+        json_object_set_new_nocheck(records, key, record);
     }
-    record = json_pack("{s:O?, s:O?, s:b, s:i}", "pool", pool, "member", member, "drained", false,
-                       "version", 0);
-    json_array_append_new(daemon->drains, record);
     return record;
 }
 
+static json_t *need_record_of(const struct daemon *daemon, const json_t *names)
+{
+    return need_record(daemon->drains, get_text_or(names, "pool", ""),
+                       get_text_or(names, "member", ""));
+}
+
+// Also drops the records that say nothing.
 static void store(struct daemon *daemon)
 {
     char path[PATH_MAX];
-    for (size_t i = json_array_size(daemon->drains); i-- > 0;) {
-        const json_t *record = json_array_get(daemon->drains, i);
+    json_auto_t *array = json_array();
+    json_t *kept = json_object();
+    JSON_FOR_EACH_FIELD (key, record, daemon->drains) {
         if (!is_drained(record) && version_of(record) == 0)
-            json_array_remove(daemon->drains, i);
+            continue;
+        json_array_append(array, record);
+        json_object_set_nocheck(kept, key, record);
     }
+    json_decref(daemon->drains);
+    daemon->drains = kept;
     daemon_state_path(daemon, ".drains", path);
-    char *text =
-        json_array_size(daemon->drains) > 0 ? json_dumps(daemon->drains, JSON_COMPACT) : NULL;
+    char *text = json_array_size(array) > 0 ? json_dumps(array, JSON_COMPACT) : NULL;
     bool is_stored = text ? file_replace(path, span_of(text, strlen(text)), FILE_MODE)
                           : unlink(path) == 0 || errno == ENOENT;
     if (!is_stored)
@@ -123,10 +145,13 @@ static void store(struct daemon *daemon)
 void drains_reapply(struct daemon *daemon)
 {
     bool is_changed = false;
-    JSON_FOR_EACH (record, daemon->drains) {
+    JSON_FOR_EACH_FIELD (key, record, daemon->drains) {
         // A local drain ends with its server. A cluster's drain waits for the server to return.
         if (is_drained(record) && apply(daemon, record, true).error == ERROR_NOT_FOUND &&
             version_of(record) == 0) {
+            log_warning("drain dropped: the server is no longer configured",
+                        LOG_STRING("pool", get_text(record, "pool")),
+                        LOG_STRING("member", get_text(record, "member")));
             json_object_set(record, "drained", json_false());
             is_changed = true;
         }
@@ -135,30 +160,84 @@ void drains_reapply(struct daemon *daemon)
         store(daemon);
 }
 
+struct health_name *drains_list(const json_t *records, size_t *count)
+{
+    struct health_name *names = memory_need((json_object_size(records) + 1) * sizeof(*names));
+    *count = 0;
+    JSON_FOR_EACH_FIELD (key, record, records) {
+        if (is_drained(record))
+            names[(*count)++] =
+                (struct health_name){get_text(record, "pool"), get_text(record, "member")};
+    }
+    return names;
+}
+
 struct health_name *drains_load(struct daemon *daemon, size_t *count)
 {
-    char path[PATH_MAX];
+    char path[PATH_MAX], key[KEY_SIZE];
     daemon_state_path(daemon, ".drains", path);
-    *count = 0;
-    json_t *records;
-    if (!state_file_load(path, &records))
-        return NULL;
-    if (!json_is_array(records)) {
+    json_auto_t *array = NULL;
+    if (state_file_load(path, &array) && !json_is_array(array))
         log_warning("stored drains are unreadable and ignored", LOG_STRING("path", path));
-        json_decref(records);
-        return NULL;
+    daemon->drains = json_object();
+    JSON_FOR_EACH (record, array) {
+        if (get_text(record, "pool") && get_text(record, "member"))
+            json_object_set_nocheck(daemon->drains, key_of_names(record, key), record);
     }
-    daemon->drains = records;
-    struct health_name *names = memory_need((json_array_size(records) + 1) * sizeof(*names));
-    JSON_FOR_EACH (record, records) {
-        const struct health_name name = {get_text_or(record, "pool", NULL),
-                                         get_text_or(record, "member", NULL)};
-        if (is_drained(record) && name.pool && name.member)
-            names[(*count)++] = name;
-    }
+    struct health_name *names = drains_list(daemon->drains, count);
     if (*count > 0)
         log_info("stored drains loaded", LOG_UINT("servers", *count), LOG_STRING("path", path));
     return names;
+}
+
+// Returns true if a drain has moved to this record, and the cluster has not listed it there yet.
+static bool is_moving(const json_t *record)
+{
+    return version_of(record) < version_of(json_object_get(record, "from"));
+}
+
+// Returns the names and the version under which the cluster lists a record's drain, or NULL. The
+// caller owns the result.
+static json_t *cluster_entry_of(const json_t *record)
+{
+    if (is_moving(record))
+        return json_incref(json_object_get(record, "from"));
+    if (version_of(record) == 0)
+        return NULL;
+    return json_pack("{s:s, s:s, s:I}", "pool", get_text(record, "pool"), "member",
+                     get_text(record, "member"), "version", version_of(record));
+}
+
+enum drain_fate drains_rename(json_t *records, const struct config_rename *rename)
+{
+    char key[KEY_SIZE];
+    json_t *old = json_object_get(records, key_of(rename->from.pool, rename->from.server, key));
+    if (!is_drained(old) || (rename->to.pool && !rename->is_renamed))
+        return DRAIN_UNAFFECTED;
+    if (!rename->to.pool && version_of(old) > 0)
+        return DRAIN_WAITS;
+    json_object_set(old, "drained", json_false());
+    if (!rename->to.pool)
+        return DRAIN_ENDS;
+    json_t *record = need_record(records, rename->to.pool, rename->to.server);
+    json_auto_t *from = cluster_entry_of(old);
+    const bool is_local = get_flag(old, "local") || !from;
+    // On a node that reloads late, the cluster's latest command for the new name wins.
+    if (is_local || version_of(record) <= version_of(from))
+        json_object_update_new(record, json_pack("{s:b, s:b}", "drained", true, "local", is_local));
+    json_object_del(record, "from");
+    if (from && json_object_get(records, key_of_names(from, key)) != record)
+        json_object_set(record, "from", from);
+    return is_drained(record) ? DRAIN_MOVES : DRAIN_OVERRIDDEN;
+}
+
+void drains_replace(struct daemon *daemon, json_t *records)
+{
+    const bool is_changed = !json_equal(records, daemon->drains);
+    json_decref(daemon->drains);
+    daemon->drains = records;
+    if (is_changed)
+        store(daemon);
 }
 
 static void set_drained(struct daemon *daemon, const json_t *arguments, bool drain,
@@ -173,7 +252,7 @@ static void set_drained(struct daemon *daemon, const json_t *arguments, bool dra
                         "%s", effect.why);
         return;
     }
-    json_object_update_new(need_record(daemon, arguments),
+    json_object_update_new(need_record_of(daemon, arguments),
                            json_pack("{s:b, s:b}", "drained", drain, "local", true));
     store(daemon);
     if (!drain && is_configured_out(daemon->config, arguments)) {
@@ -215,48 +294,70 @@ static json_t *follow_entry(struct daemon *daemon, json_t *record, const json_t 
     return json_string(effect.error ? "not-found" : effect.is_server ? "server" : "member");
 }
 
-// Ends the cluster's drains that it no longer lists, as after a restore. A local drain stays.
-// Returns false if a server could not be undrained.
-static bool end_unlisted(struct daemon *daemon, const json_t *entries)
+// Ends a drain of the cluster that `listed` no longer has, as after a restore. A local drain stays.
+// Returns false if the server could not be undrained.
+static bool end_if_unlisted(struct daemon *daemon, json_t *record, const json_t *listed)
 {
-    bool has_ended_all = true;
-    JSON_FOR_EACH (record, daemon->drains) {
-        bool is_listed = false;
-        JSON_FOR_EACH (entry, entries)
-            is_listed |= version_of(entry) == version_of(record);
-        if (is_listed || version_of(record) == 0)
-            continue;
-        if (is_drained(record) && !get_flag(record, "local")) {
-            enum error error = apply(daemon, record, false).error;
-            if (error && error != ERROR_NOT_FOUND) {
-                has_ended_all = false;
-                continue;
-            }
-            json_object_set(record, "drained", json_false());
-        }
-        json_object_set_new(record, "version", json_integer(0));
+    char key[KEY_SIZE];
+    const bool is_listed = json_object_get(listed, key_of_names(record, key));
+    const json_t *from = json_object_get(record, "from");
+    const bool has_ended = is_moving(record)
+                               ? !is_drained(json_object_get(listed, key_of_names(from, key)))
+                               : !is_listed && version_of(record) > 0;
+    if (has_ended && is_drained(record) && !get_flag(record, "local")) {
+        enum error error = apply(daemon, record, false).error;
+        if (error && error != ERROR_NOT_FOUND)
+            return false;
+        json_object_set(record, "drained", json_false());
     }
-    return has_ended_all;
+    if (!is_listed)
+        json_object_set_new(record, "version", json_integer(0));
+    return true;
+}
+
+// Adds a record to `moves` while the cluster lists its drain under the old name.
+static void list_move(json_t *record, const json_t *listed, json_t *moves)
+{
+    char key[KEY_SIZE];
+    const json_t *from = json_object_get(record, "from");
+    const json_t *entry = from ? json_object_get(listed, key_of_names(from, key)) : NULL;
+    if (is_drained(entry) &&
+        (is_moving(record) ? is_drained(record) : version_of(entry) == version_of(from)))
+        json_array_append_new(moves, json_pack("{s:s, s:s, s:I}", "pool", get_text(record, "pool"),
+                                               "member", get_text(record, "member"), "from",
+                                               version_of(entry)));
+    else
+        json_object_del(record, "from");
 }
 
 void drains_follow(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     struct daemon *daemon = context;
     const json_t *entries = json_object_get(arguments, "drains");
-    json_t *results = json_array();
+    json_t *results = json_array(), *moves = json_array();
+    json_auto_t *listed = json_object(); // the entries, with the keys of the records
+    char key[KEY_SIZE];
     bool failed = false, lists_node = false;
     JSON_FOR_EACH (entry, entries) {
         bool is_node = get_flag(entry, "node");
         lists_node |= is_node;
-        json_t *result = is_node ? node_drain_follow(daemon, entry)
-                                 : follow_entry(daemon, need_record(daemon, entry), entry, &failed);
+        json_object_set_nocheck(listed, key_of_names(entry, key), entry);
+        json_t *result = is_node
+                             ? node_drain_follow(daemon, entry)
+                             : follow_entry(daemon, need_record_of(daemon, entry), entry, &failed);
         json_array_append_new(
             results, json_pack("{s:I, s:o}", "version", version_of(entry), "result", result));
     }
-    failed |= !end_unlisted(daemon, entries);
+    JSON_FOR_EACH_FIELD (names, record, daemon->drains) {
+        if (end_if_unlisted(daemon, record, listed))
+            list_move(record, listed, moves);
+        else
+            failed = true;
+    }
     if (!lists_node)
         node_drain_end_unlisted(daemon);
     drains_reapply(daemon);
     store(daemon);
-    reply->result = json_pack("{s:o, s:b}", "results", results, "failed", failed);
+    reply->result =
+        json_pack("{s:o, s:o, s:b}", "results", results, "moves", moves, "failed", failed);
 }

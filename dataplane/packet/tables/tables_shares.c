@@ -73,9 +73,10 @@ static bool was_current(const struct compiler *compiler, const struct config_poo
 {
     const struct tables_context *context = compiler->context;
     const struct tables *previous = context->previous;
-    if (previous)
-        return pool->members[index] < previous->member_limit &&
-               previous->shares[pool->members[index]].current;
+    const uint32_t slot = pool->members[index];
+    if (previous && slot < previous->member_limit && previous->shares[slot].current)
+        return true;
+    // After a restart, or in a renamed pool.
     return context->was_current &&
            context->was_current(context->context, from->name, from->members[index].name);
 }

@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "base/containers/registry.h"
-#include "base/log.h"
 
 // As many as there may be, and those of the configuration before, until that is gone.
 #define MEMBERS (2 * CONFIG_MEMBERS_MAX)
@@ -65,6 +64,28 @@ enum error marks_extend(struct marks *marks, const struct config *config)
     return ERROR_NONE;
 }
 
+static uint32_t slot_of(const void *marks, const char *pool, const char *member)
+{
+    return marks_find(marks, pool, member);
+}
+
+// A change that fails leaves no trace, because only the slots of its new members change here.
+static void restore(struct marks *marks)
+{
+    const struct health_context *context = marks->health.context;
+    health_inherit(&marks->health, slot_of, marks);
+    for (size_t i = 0; context && i < context->drained_count; i++) {
+        uint32_t slot = marks_find(marks, context->drained[i].pool, context->drained[i].member);
+        if (slot != 0)
+            marks->slots[slot].drained = true;
+    }
+}
+
+void marks_hear_health(struct marks *marks, struct health_report *report)
+{
+    health_hear(&marks->health, report, slot_of, marks);
+}
+
 void marks_track_health(struct marks *marks, const struct config *config)
 {
     for (uint32_t p = 0; p < config->pool_count; p++) {
@@ -80,6 +101,7 @@ void marks_track_health(struct marks *marks, const struct config *config)
             health_track(&marks->health, marks_find(marks, pool->name, member->name), &server);
         }
     }
+    restore(marks);
 }
 
 struct pool_marks {
@@ -111,10 +133,6 @@ bool marks_review_health(struct marks *marks, const struct config *config)
 
 static void forget(struct marks *marks, uint32_t slot)
 {
-    const char *pool = registry_identity(marks->names, slot);
-    if (marks->slots[slot].drained)
-        log_info("drain dropped: the server is no longer configured", LOG_STRING("pool", pool),
-                 LOG_STRING("member", pool + strlen(pool) + 1));
     marks->slots[slot] = (struct marks_slot){.round = 0};
     health_forget(&marks->health, slot);
     registry_release(marks->names, slot);

@@ -30,8 +30,12 @@ void marks_fini(struct marks *marks);
 // The members of `config` have slots from now on, beside those that have some. ERROR_NO_MEMORY.
 enum error marks_extend(struct marks *marks, const struct config *config);
 
-// Binds the health table to the members of `config`, which must have slots.
+// Binds the health table to the members of `config`, which must have slots. Applies the drains and
+// the renames of the table's context.
 void marks_track_health(struct marks *marks, const struct config *config);
+
+// Applies a report. marks_review_health() must follow.
+void marks_hear_health(struct marks *marks, struct health_report *report);
 
 // Decides which new members wait for their first health check. Returns true if that has changed.
 bool marks_review_health(struct marks *marks, const struct config *config);

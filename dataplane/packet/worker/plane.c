@@ -328,17 +328,6 @@ static void choose_keys(struct plane *plane, const struct plane_origin *origin)
     steer_key_fit(plane->keys.rss);
 }
 
-// Before the first tables are built, so that no packet reaches a drained member.
-static void restore_drains(struct plane *plane, const struct health_context *health)
-{
-    for (size_t i = 0; health && i < health->drained_count; i++) {
-        const struct health_name *name = &health->drained[i];
-        uint32_t slot = marks_find(&plane->marks, name->pool, name->member);
-        if (slot != 0)
-            plane->marks.slots[slot].drained = true;
-    }
-}
-
 enum error plane_create(const struct config *config, const struct health_context *health,
                         const struct plane_origin *origin, struct plane **plane, char *why)
 {
@@ -372,7 +361,6 @@ enum error plane_create(const struct config *config, const struct health_context
     if ((error = create_registries(created, why)) || (error = create_statistics(created, why)))
         goto failed;
     created->marks.health.context = health;
-    restore_drains(created, health);
     struct siphash_key neighbour_key;
     random_os_bytes(&neighbour_key, sizeof(neighbour_key));
     error =

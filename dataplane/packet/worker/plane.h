@@ -49,6 +49,7 @@ enum error plane_drain(struct plane *plane, const char *pool, const char *member
 // of it is published at once.
 void plane_hear_health(struct plane *plane, struct health_report *report);
 const struct health_table *plane_health(const struct plane *plane);
+bool plane_is_down(const struct plane *plane, const char *pool, const char *member);
 
 // Sets the FullNAT local addresses of a peer, so that flows which are copied from it can use them.
 // Addresses that this node uses itself, or that fit no port, are ignored. While the peer is

@@ -515,15 +515,10 @@ enum error plane_drain(struct plane *plane, const char *pool, const char *member
     return error;
 }
 
-static uint32_t slot_of(const void *marks, const char *pool, const char *member)
-{
-    return marks_find(marks, pool, member);
-}
-
 void plane_hear_health(struct plane *plane, struct health_report *report)
 {
     uint32_t before = report->changed;
-    health_hear(&plane->marks.health, report, slot_of, &plane->marks);
+    marks_hear_health(&plane->marks, report);
     plane->health_changed |= report->changed != before;
     plane->health_changed |= marks_review_health(&plane->marks, plane->config);
     follow_shares(plane, clock_monotonic_ns());
@@ -532,4 +527,9 @@ void plane_hear_health(struct plane *plane, struct health_report *report)
 const struct health_table *plane_health(const struct plane *plane)
 {
     return &plane->marks.health;
+}
+
+bool plane_is_down(const struct plane *plane, const char *pool, const char *member)
+{
+    return health_is_down(&plane->marks.health, marks_find(&plane->marks, pool, member));
 }

@@ -289,6 +289,26 @@ static uint32_t server_slot(const void *context, const char *backend, const char
                : 0;
 }
 
+void ledger_restore(struct ledger *ledger, const struct placement *placement)
+{
+    const struct health_context *context = ledger->health.context;
+    health_inherit(&ledger->health, server_slot, ledger);
+    if (!context || !context->drained)
+        return;
+    // A slot outlives its server while requests use it, so a returning name may find a stale drain.
+    bool is_listed[LEDGER_SERVER_SLOTS] = {false};
+    for (size_t i = 0; i < context->drained_count; i++)
+        is_listed[server_slot(ledger, context->drained[i].pool, context->drained[i].member)] = true;
+    const uint32_t *slots = placement->slots[LEDGER_SERVER];
+    for (uint32_t i = 0; i < placement->counts[LEDGER_SERVER]; i++)
+        ledger_drain(ledger, slots[i], is_listed[slots[i]]);
+}
+
+bool ledger_is_down(const struct ledger *ledger, const char *backend, const char *server)
+{
+    return health_is_down(&ledger->health, server_slot(ledger, backend, server));
+}
+
 struct health_table *ledger_health(struct ledger *ledger)
 {
     return &ledger->health;

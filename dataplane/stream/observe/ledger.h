@@ -96,3 +96,8 @@ void ledger_drain(struct ledger *ledger, uint32_t server_slot, bool drained);
 // What health checks found out of servers that have a slot. It is remembered for as long.
 void ledger_hear_health(struct ledger *ledger, struct health_report *report);
 struct health_table *ledger_health(struct ledger *ledger);
+bool ledger_is_down(const struct ledger *ledger, const char *backend, const char *server);
+
+// Applies the drains and the renames of the health table's context to a new placement, whose
+// servers health_track() has bound.
+void ledger_restore(struct ledger *ledger, const struct placement *placement);

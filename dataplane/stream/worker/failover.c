@@ -89,8 +89,8 @@ static struct active_server choose(const struct candidates *of, struct active_se
     return best.slot ? best : find_best(of, FITNESS_DRAINED, current);
 }
 
-// Returns the choice of the previous process, if this one is starting.
-static struct active_server restore(const struct candidates *of)
+// Returns the choice of the previous process or of the server's old name, or else `before`.
+static struct active_server restore(const struct candidates *of, struct active_server before)
 {
     const struct health_context *context = of->placement->health->context;
     for (size_t i = 0; context && i < context->current_count; i++) {
@@ -101,22 +101,22 @@ static struct active_server restore(const struct candidates *of)
                 return (struct active_server){of->slots[j], of->backend->servers[j].priority};
         }
     }
-    return (struct active_server){0};
+    return before;
 }
 
 static void update(struct health_table *health, const struct candidates *of,
                    _Atomic struct active_server *active)
 {
     const struct config_backend *backend = of->backend;
-    const struct active_server before = atomic_load(active);
+    const struct active_server before = atomic_load(active), current = restore(of, before);
     struct active_server chosen = {0};
     if (config_backend_has_standby(backend))
-        chosen = choose(of, before.slot ? before : restore(of));
+        chosen = choose(of, current);
     for (uint32_t i = 0; i < backend->server_count; i++) {
         const struct config_server *server = &backend->servers[i];
         uint32_t slot = of->slots[i];
         health->members[slot].is_standby = active_server_excludes(chosen, backend, server, slot);
-        if (slot == chosen.slot && active_server_excludes(before, backend, server, slot))
+        if (slot == chosen.slot && active_server_excludes(current, backend, server, slot))
             log_info("backend failed over", LOG_STRING("backend", backend->name),
                      LOG_STRING("to", server->name));
     }

@@ -56,6 +56,7 @@ void streams_track_health(struct streams *streams, const struct config *config,
             health_track(table, *slot++, &tracked);
         }
     }
+    ledger_restore(streams->ledger, placement);
     health_end_round(table);
     streams_review_health(streams, config, placement);
     streams->hosts_version++;
@@ -64,6 +65,11 @@ void streams_track_health(struct streams *streams, const struct config *config,
 const struct health_table *streams_health(const struct streams *streams)
 {
     return ledger_health(streams->ledger);
+}
+
+bool streams_is_down(const struct streams *streams, const char *backend, const char *server)
+{
+    return ledger_is_down(streams->ledger, backend, server);
 }
 
 uint32_t streams_host_addresses(const struct streams *streams, const char *host,

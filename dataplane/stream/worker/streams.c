@@ -419,7 +419,6 @@ enum error streams_create(const struct config *config, const char *socket_path, 
         streams_inherit_purges(made, inherited);
     else
         streams_await_purges(made);
-    streams_restore_drains(made, config, plan->placement);
     streams_commit(made, plan);
     made->inherited = NULL;
     access_log_import(made->log, made->spill_fd);

@@ -75,6 +75,7 @@ enum error streams_drain(struct streams *streams, const char *backend, const cha
 // What health checks found out: who is down gets no new requests, over changes, until it is up.
 void streams_hear_health(struct streams *streams, struct health_report *report);
 const struct health_table *streams_health(const struct streams *streams);
+bool streams_is_down(const struct streams *streams, const char *backend, const char *server);
 
 // Returns the name of the active server, or of one in the active group. NULL: none stands by.
 // `first_server` is the number of servers in the backends before `backend`.

@@ -70,9 +70,5 @@ void streams_keep_cache(struct streams *streams, uint64_t now_ns);
 // view.c: counts by backend who is down, for the statistics.
 void streams_count_down(struct streams *streams);
 
-// Applies the drains of the previous run, before the workers get their first configuration.
-void streams_restore_drains(struct streams *streams, const struct config *config,
-                            const struct placement *placement);
-
 // For a start without a predecessor: the cluster may have purged what is on the disk tier.
 void streams_await_purges(struct streams *streams);

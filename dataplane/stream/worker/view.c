@@ -32,19 +32,6 @@ static enum error find_server(const struct config *config, const char *backend, 
     return ERROR_NOT_FOUND;
 }
 
-void streams_restore_drains(struct streams *streams, const struct config *config,
-                            const struct placement *placement)
-{
-    const struct health_context *health = ledger_health(streams->ledger)->context;
-    char why[ERRBUF_SIZE];
-    for (size_t i = 0; health && i < health->drained_count; i++) {
-        const struct health_name *name = &health->drained[i];
-        uint32_t index;
-        if (find_server(config, name->pool, name->member, &index, why) == ERROR_NONE)
-            ledger_drain(streams->ledger, placement->slots[LEDGER_SERVER][index], true);
-    }
-}
-
 enum error streams_drain(struct streams *streams, const char *backend, const char *server,
                          bool drained, bool *changed, char *why)
 {

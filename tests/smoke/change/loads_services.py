@@ -161,7 +161,7 @@ class ServerState(Load):
 
 
 class Drains(ServerState):
-    covers = "service:drains"
+    covers = "service:drains service:renames"
 
 
 class Health(ServerState):

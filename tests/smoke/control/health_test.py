@@ -228,6 +228,43 @@ class Lifecycle(StreamTest):
         self.assertEqual({11, 12}, self.served_by())
         self.assertIn("no control plane", plane.ctl("show", "status").stderr)
 
+    def test_verdicts_follow_a_rename(self):
+        hosts = self.file("hosts", b"127.0.0.11 app.test\n127.0.0.12 app.test\n")
+        under = ["sh", "-c", f"mount --bind {hosts} /etc/hosts; exec \"$@\"", "sh"]
+        health = self.passing_only(11)
+        plane, control = self.start(self.config_of(health, s1="app.test", s3="127.0.0.13"), under)
+        wait_until(lambda: self.served_by() == {11}, 10, "two addresses to be out")
+        self.assertEqual(0, control.process.stop())
+        renamed = self.config_of(health, w1="app.test", w3="127.0.0.13")
+        renamed["backends"][0]["name"] = renamed["listeners"][0]["backend"] = "shop"
+        self.assertNotIn("health state", str(plane.reload(renamed)))
+        self.assertEqual((["active", "down"], {11}), (self.states(plane), self.served_by()))
+        self.assertEqual(0, plane.stop())
+        plane.start(resolved=False)
+        self.assertEqual((["active", "down"], {11}), (self.states(plane), self.served_by()))
+        renamed["backends"][0]["servers"][1]["address"] = f"127.0.0.14:{SERVERS[0]}"
+        self.assertIn("w3 of shop loses its health state `down`: its address has changed",
+                      str(plane.reload(renamed)))
+        self.assertNotIn("down", self.states(plane))
+
+    def test_the_current_server_follows_a_rename(self):
+        def config_of(backend, **servers):
+            config = self.config_of({"check": "tcp"}, **servers)
+            config["backends"][0].update(name=backend, balancer="failover", failback="off")
+            config["listeners"][0]["backend"] = backend
+            return config
+        plane, _ = self.start(config_of("web", s1="127.0.0.11", s2="127.0.0.12"))
+        wait_until(lambda: self.states(plane) == ["active", "standby"], 10, "the first checks")
+        plane.ctl("drain", "web", "s1")
+        wait_until(lambda: self.served_by() == {12}, 10, "the failover")
+        plane.ctl("undrain", "web", "s1")
+        for backend in ("web", "shop"):
+            plane.reload(config_of(backend, w1="127.0.0.11", w2="127.0.0.12"))
+            self.assertEqual({12}, self.served_by())
+        self.assertEqual(1, plane.process.said().count("failed over"))
+        self.assertIn("w2 of shop loses its role as the current server",
+                      str(plane.reload(config_of("shop", w1="127.0.0.11"))))
+
     def test_removing_the_check_revives_a_server_without_a_control_plane(self):
         config = self.config_of(self.passing_only(11), s1="127.0.0.11", s2="127.0.0.12")
         plane, control = self.start(config)

@@ -1,5 +1,6 @@
 """Affinity, failover without failback and a fallback server, with real clients and two workers."""
 
+import json
 import os
 import socket
 import time
@@ -99,6 +100,26 @@ class Standby(harness.SharedLabTest):
         self.assertEqual({"s2"}, self.servers(20))
         self.assertEqual("s2", self.server_of(idle))
         wait_until(lambda: has_expired(20), 30, "the other client to be forgotten")
+
+    def test_drains_health_and_the_current_server_follow_a_rename(self):
+        def rename(old, new):
+            self.config = json.loads(json.dumps(self.config).replace(old, new))
+            return str(self.node.reload(self.config))
+
+        def states(pool):
+            return [member["state"] for member in self.node.members(pool).values()]
+        self.start(balancer="failover", failback="off", health={"check": "tcp"})
+        self.report("s1", "s2")
+        self.report("s2")
+        self.node.ctl("drain", "web6", "s1")
+        for old, new in (('"name": "s', '"name": "w'), ('"web', '"shop')):
+            self.assertNotIn("loses", rename(old, new))
+            self.assertEqual({"s3"}, self.servers())
+        self.assertEqual(["standby", "down", "active"], states("shop4"))
+        self.assertEqual(["drain", "active", "standby"], states("shop6"))
+        self.assertEqual(2, self.node.process.said().count("pool failed over"))
+        del self.config["pools"][0]["members"][1]
+        self.assertIn("w2 of shop4 loses its health state", str(self.node.reload(self.config)))
 
     def test_failover_without_failback_survives_a_reload_and_a_crash(self):
         self.start(balancer="failover", failback="off", health={"check": "tcp"})

@@ -72,10 +72,31 @@ static void a_slot_is_kept_by_name_and_given_back_empty(void **state)
     ledger_destroy(ledger);
 }
 
+static void a_name_that_returns_is_drained_only_if_it_is_listed(void **state)
+{
+    struct ledger *ledger;
+    char why[ERRBUF_SIZE];
+    assert_int_equal(ledger_create(1, (struct metric_set[METRIC_SETS_MAX]){0}, &ledger, why),
+                     ERROR_NONE);
+    struct placement *old = place(ledger, "a", "b"); // a long request holds it
+    ledger_drain(ledger, server(old, 0), true);
+    placement_release(place(ledger, "c", "d"));
+
+    const struct health_name drained[] = {{"app", "b"}, {"other", "a"}};
+    const struct health_context context = {.drained = drained, .drained_count = 2};
+    ledger_health(ledger)->context = &context;
+    struct placement *next = place(ledger, "a", "b");
+    ledger_restore(ledger, next);
+    assert_false(next->drained[server(next, 0)]);
+    assert_true(next->drained[server(next, 1)]);
+    ledger_destroy(ledger);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_slot_is_kept_by_name_and_given_back_empty),
+        cmocka_unit_test(a_name_that_returns_is_drained_only_if_it_is_listed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
