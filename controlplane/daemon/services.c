@@ -15,9 +15,20 @@ static uint64_t serve_plane(struct controlplane *controlplane, uint64_t now_ns)
     return plane_turn(controlplane->plane, now_ns);
 }
 
+static void notify_servers_changed(struct controlplane *controlplane)
+{
+    for (size_t i = 0; i < SYNC_KINDS; i++) {
+        if (controlplane->syncs[i]->kind->servers_changed)
+            controlplane->syncs[i]->kind->servers_changed(controlplane->syncs[i]);
+    }
+}
+
 static uint64_t serve_health(struct controlplane *controlplane, uint64_t now_ns)
 {
+    uint64_t before = health_config_version(controlplane->health);
     health_turn(controlplane->health, now_ns);
+    if (health_config_version(controlplane->health) != before)
+        notify_servers_changed(controlplane);
     return UINT64_MAX;
 }
 
@@ -38,10 +49,7 @@ static void follow_cluster(struct controlplane *controlplane, uint64_t now_ns)
     if (node_changes(controlplane->node) == before)
         return;
     health_ask_again(controlplane->health);
-    for (size_t i = 0; i < SYNC_KINDS; i++) {
-        if (controlplane->syncs[i]->kind->servers_changed)
-            controlplane->syncs[i]->kind->servers_changed(controlplane->syncs[i]);
-    }
+    notify_servers_changed(controlplane);
 }
 
 static void forgotten(void *context, const json_t *answer)

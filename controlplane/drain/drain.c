@@ -96,6 +96,25 @@ static json_int_t version_of(const json_t *object)
     return get_integer(object, "version");
 }
 
+enum drain_move_step drains_move_step(const struct drains *drains, const json_t *move,
+                                      const json_t *members)
+{
+    const json_t *old = drains_find(drains, get_integer(move, "from"));
+    if (!get_flag(old, "drained") || !get_text(move, "pool") || !get_text(move, "member"))
+        return DRAIN_MOVE_WAIT;
+    // A later entry for the new name stands, also if it is an undrain.
+    const json_t *next = drains_find_server(drains, move);
+    if (version_of(next) < version_of(old))
+        return DRAIN_MOVE_DRAIN;
+    JSON_FOR_EACH (member, members) {
+        const char *node = get_text_or(member, "name", "");
+        if (!field_is(json_object_get(old, "nodes"), node, DRAIN_NOT_FOUND) ||
+            !get_text(json_object_get(next, "nodes"), node))
+            return DRAIN_MOVE_WAIT;
+    }
+    return DRAIN_MOVE_WITHDRAW;
+}
+
 static void report(void *context, struct machine_time at, const json_t *arguments,
                    struct ipc_reply *reply)
 {

@@ -46,6 +46,18 @@ json_t *drains_find(const struct drains *drains, json_int_t version);
 // The same for the `pool` and `member` of a command's arguments.
 json_t *drains_find_server(const struct drains *drains, const json_t *arguments);
 
+// A data plane that has renamed a drained server reports a move: {"pool", "member", "from"}, which
+// are the new names and the version of the old name's entry. Ordinary commands complete the move.
+enum drain_move_step {
+    DRAIN_MOVE_WAIT,
+    DRAIN_MOVE_DRAIN,    // propose server.drain for the new name
+    DRAIN_MOVE_WITHDRAW, // propose server.withdraw for the old entry, which no node needs any more
+};
+
+// `members` has the cluster's nodes, as [{"name"}].
+enum drain_move_step drains_move_step(const struct drains *drains, const json_t *move,
+                                      const json_t *members);
+
 // Prepares the machines' states in a backup for a new cluster. No node has applied a drain yet. The
 // version is above 0, so that even an empty table replaces the drains of the data planes.
 void drains_adjust_backup(json_t *states);

@@ -424,6 +424,11 @@ static void begin_checks(struct health *health, uint64_t now_ns)
     }
 }
 
+uint64_t health_config_version(const struct health *health)
+{
+    return (uint64_t)health->versions.config;
+}
+
 void health_ask_again(struct health *health)
 {
     health->has_config = false;

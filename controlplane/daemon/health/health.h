@@ -28,6 +28,9 @@ void health_turn(struct health *health, uint64_t now_ns);
 // The data plane has come or gone, or another member says something: a turn is due.
 void health_wake(struct health *health);
 
+// Returns a number that changes with every reload of the data plane, also within one revision.
+uint64_t health_config_version(const struct health *health);
+
 // The data plane may have other servers, though it runs the same revision.
 void health_ask_again(struct health *health);
 void health_hear(struct health *health, const char *member, struct span message, uint64_t now_ns);

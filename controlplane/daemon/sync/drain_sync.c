@@ -1,5 +1,6 @@
 // Carries the cluster's drains (controlplane/drain) to this node's data plane. Each call has the
-// whole table, and the data plane ends the drains that the table lacks.
+// whole table, and the data plane ends the drains that the table lacks. Its reply lists the drains
+// that a rename has moved, and this node proposes their new entries.
 #include <string.h>
 
 #include "base/ipc/json_get.h"
@@ -7,7 +8,9 @@
 #include "controlplane/daemon/controlplane.h"
 #include "controlplane/drain/drain.h"
 
-#define PRUNE_NS (1 * NANOSECONDS_PER_SECOND)
+#define PRUNE_NS        (1 * NANOSECONDS_PER_SECOND)
+#define MOVES_NS        (1 * NANOSECONDS_PER_SECOND)
+#define MOVES_PER_ROUND 32U
 
 struct drain_sync {
     struct sync base;
@@ -15,6 +18,10 @@ struct drain_sync {
     bool is_sent; // the data plane has the drains as of `version`
     uint64_t version;
     uint64_t prunes_ns; // when to look for results of removed nodes
+    json_t *moves;      // of the data plane's last reply; owned, or NULL
+    size_t next_move;   // where the next round starts
+    uint64_t moves_ns;  // when the next round is due
+    uint32_t moves_in_flight;
 };
 
 static void *init(void *context)
@@ -28,6 +35,7 @@ static void fini(void *context)
 {
     struct drain_sync *sync = context;
     drains_fini(&sync->drains);
+    json_decref(sync->moves);
 }
 
 static void send_again(void *context)
@@ -129,6 +137,9 @@ static void take_reply(void *context, const json_t *result, const char *code, co
         report_for_all(sync, sync->base.node.name, message);
     else
         report(sync, sync->base.node.name, json_object_get(result, "results"));
+    json_decref(sync->moves);
+    sync->moves = json_incref(json_object_get(result, "moves"));
+    sync->moves_ns = 0;
     if (!result || get_flag(result, "failed"))
         retry_later(sync);
 }
@@ -158,6 +169,47 @@ static void prune_departed(void *context, uint64_t now_ns)
     const char *name = find_departed(sync);
     if (name)
         report_for_all(sync, name, DRAIN_NOT_FOUND);
+}
+
+static void on_move_answered(void *context, const json_t *answer)
+{
+    struct drain_sync *sync = context;
+    sync->moves_in_flight--;
+}
+
+static void propose_move(struct drain_sync *sync, const json_t *move, enum drain_move_step step)
+{
+    const bool drains = step == DRAIN_MOVE_DRAIN;
+    json_auto_t *arguments = drains ? json_pack("{s:s, s:s}", "pool", get_text(move, "pool"),
+                                                "member", get_text(move, "member"))
+                                    : json_pack("{s:I}", "version", get_integer(move, "from"));
+    if (cluster_ask(sync->base.node.cluster, drains ? "server.drain" : "server.withdraw", arguments,
+                    NULL, on_move_answered, sync) == ERROR_NONE)
+        sync->moves_in_flight++;
+}
+
+// Acts only on a reply to the current table. A later round repeats a command that has failed.
+static void advance_moves(struct drain_sync *sync, uint64_t now_ns)
+{
+    const size_t count = json_array_size(sync->moves);
+    if (count == 0 || now_ns < sync->moves_ns || sync->moves_in_flight > 0 ||
+        sync->base.call.client || !sync->is_sent || sync->version != sync->drains.version ||
+        cluster_knowledge(sync->base.node.cluster) != CLUSTER_CURRENT)
+        return;
+    sync->moves_ns = now_ns + MOVES_NS;
+    json_auto_t *members = cluster_members(sync->base.node.cluster);
+    for (size_t i = 0; i < count && i < MOVES_PER_ROUND; i++) {
+        const json_t *move = json_array_get(sync->moves, sync->next_move++ % count);
+        const enum drain_move_step step = drains_move_step(&sync->drains, move, members);
+        if (step != DRAIN_MOVE_WAIT)
+            propose_move(sync, move, step);
+    }
+}
+
+static void maintain_table(void *context, uint64_t now_ns)
+{
+    prune_departed(context, now_ns);
+    advance_moves(context, now_ns);
 }
 
 static const char *result_of(const void *context, const char *node, uint64_t version)
@@ -263,7 +315,7 @@ const struct sync_kind drain_kind = {
     .needs_call = needs_call,
     .call = send_drains,
     .take_reply = take_reply,
-    .report = prune_departed,
+    .report = maintain_table,
     .result_of = result_of,
     .is_applied = is_applied,
     .conclude = conclude,

@@ -48,7 +48,7 @@ struct sync_kind {
     // waits for that version, if repeating a change replaces it.
     uint64_t (*latest_version)(const void *context, const char *command, const json_t *arguments);
     void (*report_failed)(void *context);
-    void (*servers_changed)(void *context); // by a commit or by discovery
+    void (*servers_changed)(void *context); // by a commit, a reload or discovery
     bool (*check_ready)(const void *context, struct api_answer *problem);
     void (*measure)(const void *context, struct metrics *metrics);
 };

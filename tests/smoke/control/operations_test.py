@@ -10,6 +10,7 @@ import signal
 import harness
 from lab import PYTHON, run, wait_until
 from operations import OperationsTest, form_cluster, run_with_input
+from streams import HOST, PLAIN, configuration
 
 # Responds to a TLS ClientHello as a web server without TLS does.
 PLAIN_SERVER = """
@@ -101,6 +102,117 @@ class Drains(OperationsTest):
         self.assertIn("this machine's", here.ctl("show", "status", variables=local).stderr)
         self.assert_fails(here, 2, "give only one", "cluster", "--context", "staging",
                           "--controlplane", there.socket)
+
+
+class RenamedDrains(OperationsTest):
+    @staticmethod
+    def write(node, **backends):
+        """Each backend is {server: port}."""
+        node.write(configuration(
+            listeners=[{"name": "web", "address": f"{node.host}:{PLAIN}",
+                        "backend": next(iter(backends))}],
+            backends=[{"name": name, "servers": [{"name": server, "address": f"{HOST}:{port}"}
+                                                 for server, port in servers.items()]}
+                      for name, servers in backends.items()]))
+
+    def reload(self, node, **backends):
+        """Returns the warnings."""
+        self.write(node, **backends)
+        return node.ctl("reload").stderr
+
+    @staticmethod
+    def wait_for_listed(node, *names):
+        wait_until(lambda: sorted(f"{each['pool']}/{each['member']}" for each
+                                  in node.ask("show", "drains")["drains"]) == sorted(names),
+                   10, f"the cluster to list {names}")
+
+    def test_a_local_drain_follows_a_rename_and_nothing_else(self):
+        node = self.a.start_plane()
+        node.ctl("drain", "app", "s2")
+        self.assertNotIn("drain", self.reload(node, app={"s1": 9002, "s2": 9001}))
+        self.assertEqual(["s2"], node.drained())
+        self.assertNotIn("drain", self.reload(node, app={"s1": 9002, "w2": 9001},
+                                              other={"s2": 9001}))
+        self.assertEqual(["w2"], node.drained())
+        node.plane.stop()
+        self.assertEqual(["w2"], node.start_plane().drained())
+
+        message = "server w2 of app loses its drain: its name is gone, and several"
+        self.assertIn(message, self.reload(node, app={"s1": 9002, "x": 9001, "y": 9001}))
+        self.assertIn(message, node.plane.said())
+        self.assertEqual([], node.drained())
+        node.ctl("drain", "app", "x")
+        self.assertIn("x of app loses its drain: it is no longer configured",
+                      self.reload(node, app={"s1": 9002}))
+        self.assertNotIn("drain", node.ctl("reload").stderr)
+
+    def test_a_drain_of_the_cluster_follows_a_rename_node_by_node(self):
+        a, b, c = (node.start_plane() for node in self.nodes)
+        form_cluster(a, b, c)
+        a.ctl("drain", "app", "s2")
+        renamed = {"w1": 9001, "w2": 9002}
+        self.reload(a, shop=renamed)
+        self.assertEqual(["w2"], a.drained())
+        self.wait_for_listed(a, "app/s2", "shop/w2")
+        a.plane.stop()
+        self.assertEqual([["w2"], ["s2"]], [a.start_plane().drained(), b.drained()])
+        self.reload(b, shop=renamed)
+        self.assertEqual(["w2"], b.drained())
+
+        b.ctl("undrain", "shop", "w2", check=False)
+        self.assertEqual([[], [], ["s2"]], [node.drained() for node in self.nodes])
+        self.assertIn("the cluster has undrained its new name", self.reload(c, shop=renamed))
+        self.wait_for_listed(a)
+        self.assertEqual([[], [], []], [node.drained() for node in self.nodes])
+
+    def test_a_rename_reaches_a_control_plane_that_was_stopped(self):
+        node = self.a.start_plane().start_control()
+        node.ctl("drain", "app", "s2")
+        node.control.stop()
+        for name in ("w2", "s2", "w2", "x2"):
+            self.reload(node, app={"s1": 9001, name: 9002})
+            self.assertEqual([name], node.drained())
+        node.plane.stop()
+        node.start_plane().start_control()
+        self.wait_for_listed(node, "app/x2")
+        self.assertNotIn("undrained", node.plane.said())
+        node.plane.stop()
+        os.unlink(node.plane_socket + ".drains")  # as a reboot does
+        node.start_plane()
+        wait_until(lambda: node.drained() == ["x2"], 10, "the drain to return")
+        node.ctl("undrain", "app", "x2")
+        self.assertEqual([], node.drained())
+
+    def test_an_undrain_of_the_old_name_ends_a_drain_that_is_still_moving(self):
+        a, b, c = (node.start_plane() for node in self.nodes)
+        form_cluster(a, b, c)
+        a.ctl("drain", "app", "s2")
+        c.control.stop()
+        self.reload(c, app={"s1": 9001, "w2": 9002})
+        a.ctl("undrain", "app", "s2", check=False)
+        self.assertEqual(["w2"], c.drained())
+        c.start_control()
+        wait_until(lambda: c.drained() == [], 10, "the moved drain to end")
+
+    def test_a_drain_follows_commits_rollbacks_and_edits(self):
+        node = self.a.start_plane().start_control()
+        node.ctl("config", "commit", node.file)
+        node.ctl("drain", "app", "s2")
+        with open(node.file, encoding="ascii") as file:
+            text = file.read()
+        node.ctl("config", "commit", "-", "--force", text=text.replace("s2", "w2"))
+        self.assertEqual(["w2"], node.drained())
+        self.wait_for_listed(node, "app/w2")
+        node.ctl("config", "rollback", "1")
+        self.assertEqual(["s2"], node.drained())
+        self.wait_for_listed(node, "app/s2")
+
+        with open(node.file, encoding="ascii") as file:
+            node.write(file.read().replace("s2", "x2"))
+        node.ctl("reload")  # the revision stays
+        self.wait_for_listed(node, "app/x2")
+        done = node.ctl("config", "commit", "-", "--force", text=text.replace("9002", "9003"))
+        self.assertIn("x2 of app loses its drain", done.stderr)
 
 
 class Commits(OperationsTest):

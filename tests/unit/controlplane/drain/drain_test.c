@@ -65,11 +65,43 @@ static void a_report_counts_for_its_version_and_survives_a_snapshot(void **state
     drains_fini(&loaded);
 }
 
+static void report(struct drains *drains, const char *node, int version, const char *result)
+{
+    call(drains, "server.report",
+         json_pack("{s:s, s:[{s:i, s:s}]}", "node", node, "results", "version", version, "result",
+                   result));
+}
+
+static void a_move_adds_the_new_name_and_withdraws_the_old_one_when_no_node_needs_it(void **state)
+{
+    struct drains drains;
+    drains_init(&drains);
+    json_auto_t *members = json_pack("[{s:s}, {s:s}]", "name", "a", "name", "b");
+    json_auto_t *move = json_pack("{s:s, s:s, s:i}", "pool", "web", "member", "s2", "from", 2);
+    call(&drains, "server.undrain", server(2));
+    assert_int_equal(drains_move_step(&drains, move, members), DRAIN_MOVE_WAIT);
+    call(&drains, "server.drain", server(1));
+    assert_int_equal(drains_move_step(&drains, move, members), DRAIN_MOVE_DRAIN);
+
+    call(&drains, "server.undrain", server(2)); // version 3, which stands
+    report(&drains, "a", 2, DRAIN_NOT_FOUND);
+    report(&drains, "a", 3, DRAIN_SERVER);
+    report(&drains, "b", 2, DRAIN_NOT_FOUND);
+    assert_int_equal(drains_move_step(&drains, move, members), DRAIN_MOVE_WAIT);
+    report(&drains, "b", 2, DRAIN_SERVER);
+    report(&drains, "b", 3, DRAIN_NOT_FOUND);
+    assert_int_equal(drains_move_step(&drains, move, members), DRAIN_MOVE_WAIT);
+    report(&drains, "b", 2, DRAIN_NOT_FOUND);
+    assert_int_equal(drains_move_step(&drains, move, members), DRAIN_MOVE_WITHDRAW);
+    drains_fini(&drains);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_undrained_entries_give_way),
         cmocka_unit_test(a_report_counts_for_its_version_and_survives_a_snapshot),
+        cmocka_unit_test(a_move_adds_the_new_name_and_withdraws_the_old_one_when_no_node_needs_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
