@@ -111,24 +111,24 @@ struct tables_service {
     // With several workers, its flows are at the worker that owns them: they are two-way, or were
     // of late.
     bool owned;
-    bool steered;   // and that is the worker to which clients' packets come by the hash
-    uint64_t since; // revision from which on the slot stands for this service
-    const struct tables_pool *pool; // NULL once removed
-    const struct quic_vip *quic;    // NULL: its packets are routed by flow
-    // The time until which clients may hold SYN cookies. UINT64_MAX: the SYN proxy is configured.
-    uint64_t cookies_until_ns; // 0: no SYN proxy
-    uint16_t pool_mss; // with a SYN proxy: the largest MSS that fits the path to every server
+    bool steered;      // and that is the worker to which clients' packets come by the hash
     uint8_t syn_proxy; // enum config_syn_proxy
+    uint16_t pool_mss; // with a SYN proxy: the largest MSS that fits the path to every server
     bool wide;         // its flows have wide keys: it has a port range, or is `per_packet`
     bool per_packet;
     bool is_sole_range; // it has a port range and flows, and no later wide service has one of its
                         // ports
-    uint8_t quic_config_ids; // a bit for each config ID of its `quic-lb`
-    struct config_port_range ports;
-    uint16_t next_wide; // slot of the next wide service with this address and protocol; 0: none
+    uint8_t quic_config_ids;        // a bit for each config ID of its `quic-lb`
+    uint64_t since;                 // revision from which on the slot stands for this service
+    const struct tables_pool *pool; // NULL once removed
+    const struct quic_vip *quic;    // NULL: its packets are routed by flow
+    // The time until which clients may hold SYN cookies. UINT64_MAX: the SYN proxy is configured.
+    uint64_t cookies_until_ns; // 0: no SYN proxy
     // The time until which connections from a stateless period may lack a flow. UINT64_MAX: that
     // period has not ended. 0: there was none, or it ended more than `tcp-established` ago.
     uint64_t untracked_until_ns;
+    struct config_port_range ports;
+    uint16_t next_wide; // slot of the next wide service with this address and protocol; 0: none
     char name[CONFIG_NAME_SIZE];
 };
 
@@ -251,9 +251,9 @@ struct tables {
     bool has_removed_members;
     bool has_wide_services;
     bool has_stateless_pools;
-    bool has_adopting_services; // see tables_adopts()
-    uint32_t affinity_min_ms;   // the shortest affinity timeout; 0: no pool has affinity
+    uint32_t affinity_min_ms; // the shortest affinity timeout; 0: no pool has affinity
     uint8_t route_generation; // another one when routes change: remembered ways are looked up anew
+    bool has_adopting_services; // see tables_adopts()
     uint32_t workers;
     uint16_t burst_size;               // at most STAGE_BURST
     bool busy_poll;                    // workers never sleep
