@@ -202,9 +202,11 @@ enum error config_renames_init(struct config_renames *renames, const struct conf
     const size_t count = pool_count + count_servers(old) + count_servers(next);
     struct node *all = calloc(count + 1, sizeof(*all));
     struct node **sorted = calloc(count + 1, sizeof(struct node *));
-    *renames = (struct config_renames){
-        .items = all && sorted ? calloc(count_servers(old) + 1, sizeof(*renames->items)) : NULL};
-    if (renames->items) {
+    *renames =
+        (struct config_renames){.items = calloc(count_servers(old) + 1, sizeof(*renames->items))};
+    if (!all || !sorted || !renames->items) {
+        config_renames_fini(renames);
+    } else {
         struct nodes pools = {all, sorted, 0}, servers = {all + pool_count, sorted, 0};
         add_config(&pools, &servers, old, false);
         add_config(&pools, &servers, next, true);

@@ -248,18 +248,18 @@ class Lifecycle(StreamTest):
         self.assertNotIn("down", self.states(plane))
 
     def test_the_current_server_follows_a_rename(self):
-        def config_of(backend, **servers):
+        def config_of(name, **servers):
             config = self.config_of({"check": "tcp"}, **servers)
-            config["backends"][0].update(name=backend, balancer="failover", failback="off")
-            config["listeners"][0]["backend"] = backend
+            config["backends"][0].update(name=name, balancer="failover", failback="off")
+            config["listeners"][0]["backend"] = name
             return config
         plane, _ = self.start(config_of("web", s1="127.0.0.11", s2="127.0.0.12"))
         wait_until(lambda: self.states(plane) == ["active", "standby"], 10, "the first checks")
         plane.ctl("drain", "web", "s1")
         wait_until(lambda: self.served_by() == {12}, 10, "the failover")
         plane.ctl("undrain", "web", "s1")
-        for backend in ("web", "shop"):
-            plane.reload(config_of(backend, w1="127.0.0.11", w2="127.0.0.12"))
+        for name in ("web", "shop"):
+            plane.reload(config_of(name, w1="127.0.0.11", w2="127.0.0.12"))
             self.assertEqual({12}, self.served_by())
         self.assertEqual(1, plane.process.said().count("failed over"))
         self.assertIn("w2 of shop loses its role as the current server",
