@@ -111,23 +111,32 @@ struct tables_service {
     // With several workers, its flows are at the worker that owns them: they are two-way, or were
     // of late.
     bool owned;
-    bool steered;   // and that is the worker to which clients' packets come by the hash
-    uint64_t since; // revision from which on the slot stands for this service
-    const struct tables_pool *pool; // NULL once removed
-    const struct quic_vip *quic;    // NULL: its packets are routed by flow
-    // The time until which clients may hold SYN cookies. UINT64_MAX: the SYN proxy is configured.
-    uint64_t cookies_until_ns; // 0: no SYN proxy
-    uint16_t pool_mss; // with a SYN proxy: the largest MSS that fits the path to every server
+    bool steered;      // and that is the worker to which clients' packets come by the hash
     uint8_t syn_proxy; // enum config_syn_proxy
+    uint16_t pool_mss; // with a SYN proxy: the largest MSS that fits the path to every server
     bool wide;         // its flows have wide keys: it has a port range, or is `per_packet`
     bool per_packet;
     bool is_sole_range; // it has a port range and flows, and no later wide service has one of its
                         // ports
-    uint8_t quic_config_ids; // a bit for each config ID of its `quic-lb`
+    uint8_t quic_config_ids;        // a bit for each config ID of its `quic-lb`
+    uint64_t since;                 // revision from which on the slot stands for this service
+    const struct tables_pool *pool; // NULL once removed
+    const struct quic_vip *quic;    // NULL: its packets are routed by flow
+    // The time until which clients may hold SYN cookies. UINT64_MAX: the SYN proxy is configured.
+    uint64_t cookies_until_ns; // 0: no SYN proxy
+    // The time until which connections from a stateless period may lack a flow. UINT64_MAX: that
+    // period has not ended. 0: there was none, or it ended more than `tcp-established` ago.
+    uint64_t untracked_until_ns;
     struct config_port_range ports;
     uint16_t next_wide; // slot of the next wide service with this address and protocol; 0: none
     char name[CONFIG_NAME_SIZE];
 };
+
+// Returns true if a VIP has recently left `stateless`, so that mid-stream segments are expected.
+static inline bool tables_adopts(const struct tables_service *service)
+{
+    return service->untracked_until_ns != 0 && service->untracked_until_ns != UINT64_MAX;
+}
 
 static inline bool tables_has_range(const struct tables_service *service)
 {
@@ -244,6 +253,7 @@ struct tables {
     bool has_stateless_pools;
     uint32_t affinity_min_ms; // the shortest affinity timeout; 0: no pool has affinity
     uint8_t route_generation; // another one when routes change: remembered ways are looked up anew
+    bool has_adopting_services; // see tables_adopts()
     uint32_t workers;
     uint16_t burst_size;               // at most STAGE_BURST
     bool busy_poll;                    // workers never sleep
@@ -282,7 +292,7 @@ struct tables {
     uint32_t udp_listener_count;
     struct l4_limits *limits; // NULL: no VIP or pool has a rate limit
     struct rules *rules;      // NULL: without any
-    uint64_t next_share_ns;   // when a member that warms up is to get more; 0: never
+    uint64_t next_share_ns;   // the next step of a slow start, or end of an adoption; 0: never
     uint64_t next_path_ns;    // when a path's MTU is to be forgotten; 0: never
 
     const _Atomic bool *adopted; // borrowed; by the slot of a peer's local address
@@ -318,7 +328,7 @@ struct tables_context {
 
     const struct siphash_key *cookie_secret; // of the previous process, or NULL
     enum tables_word (*said)(void *context, const char *pool, const char *member);
-    // Whether a server was its pool's current one before a restart. May be NULL.
+    // Whether a server was its pool's current one before a restart or a rename. May be NULL.
     bool (*was_current)(void *context, const char *pool, const char *member);
     // Flows that workers hold towards a member's slot, of a service's slot, from a local address's.
     uint64_t (*member_flows)(void *context, uint32_t slot);
