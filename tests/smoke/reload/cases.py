@@ -39,13 +39,27 @@ def walk(section, prefix=""):
 
 NODES = dict(walk(SCHEMA))
 KEYS = [path for path, node in NODES.items() if node.get("deprecated") or not record(node)]
+# A key in a further place is named "PLACE:PATH".
+LABELS = KEYS + [f"{place}:{path}" for place, pattern in TABLE["places"].items() for path in KEYS
+                 if re.search(pattern, path)]
 
 
-def look_up(table, path):
-    return next((each for pattern, each in TABLE[table].items() if re.search(pattern, path)), None)
+def path_of(label):
+    return label.rpartition(":")[2]
 
 
-def excuse(path):
+def look_up(table, *labels):
+    return next((each for pattern, each in TABLE[table].items()
+                 if any(re.search(pattern, label) for label in labels)), None)
+
+
+def is_guard(label):
+    return not label.startswith("harmless:") and any(
+        re.search(pattern, path_of(label)) for pattern in TABLE["guards"])
+
+
+def excuse(label):
+    path = path_of(label)
     if NODES[path].get("deprecated"):
         return "an older name of another key"
     if "A change needs a restart" in NODES[path].get("description", ""):
@@ -66,9 +80,10 @@ def durations(path):
     return f"{most}ms", f"{most // 2}ms"
 
 
-def values(path, present=None):
+def values(label, present=None):
     """Returns A and B. A is the table's value, else that of the scene, else the default."""
-    if given := look_up("values", path):
+    path = path_of(label)
+    if given := look_up("values", label, path):
         return given if isinstance(given, list) else [given, given.replace("alpha", "beta")]
     first = NODES[path].get("default") if present is None else present
     form = next(forms(NODES[path]))
@@ -110,28 +125,35 @@ def put(config, path, value):
 class Case:
     """A key in its own copy of a scene, whose objects have `name` in their names."""
 
-    def __init__(self, path, folder):
-        self.path, self.number = path, KEYS.index(path) if path in KEYS else 1999
+    def __init__(self, label, folder):
+        path = path_of(label)
+        self.label, self.path, self.labels = label, path, (label, path)
+        self.number = LABELS.index(label) if path in KEYS else 1999
         self.name, self.port = f"k{self.number:04}", 20000 + self.number
+        self.spare_port, self.memory = self.port + 2000, {}  # the latter outlives the processes
         scene = {}
         for pattern, settings in TABLE["scenes"].items():
-            if match := re.search(pattern, path):
-                section = path[:path.rfind(".", 0, match.end()) + 1]
+            if match := re.search(pattern, path) or re.search(pattern, label):
+                section = path_of(match.string[:match.string.rfind(".", 0, match.end()) + 1])
                 for key, value in settings.items():
                     put(scene, key[1:] if key[0] == "/" else section + key, value)
         self.is_packet = "vips" in scene
         self.sides = []
         present = reach(scene, path).get(path.rpartition(".")[2])
-        for value in values(path, present) if path in KEYS else [None]:
+        self.values = values(label, present) if path in KEYS else [None]
+        for value in self.values:
             if path in KEYS:
                 put(scene, path, value)
             text = json.dumps(scene).replace('"~/', f'"{folder}/')
-            for word, meaning in {"NAME": self.name, "PORT": self.port, "SPARE": self.port + 2000,
+            for word, meaning in {"NAME": self.name, "PORT": self.port, "SPARE": self.spare_port,
                                   "CLIENTS": self.client(0) + "/24"}.items():
                 text = text.replace(word, str(meaning))
             self.sides.append(json.loads(text))
-        assert path not in KEYS or self.sides[0] != self.sides[1], f"{path} has only one value"
+        assert path not in KEYS or self.sides[0] != self.sides[1], f"{label} has only one value"
         self.group = look_up("shared", path)
+
+    def __str__(self):
+        return self.label
 
     def client(self, host):
         return f"127.{1 + self.number // 256}.{self.number % 256}.{host}"
@@ -160,7 +182,7 @@ class Batch:
         self.cases, self.sides = [], [{}, {}]
 
     def __str__(self):
-        return f"the {len(self.cases)} keys from {self.cases[0].path} to {self.cases[-1].path}"
+        return f"the {len(self.cases)} keys from {self.cases[0]} to {self.cases[-1]}"
 
     def add(self, case):
         if len(self.cases) == BATCH_SIZE or any(
@@ -176,9 +198,9 @@ class Batch:
         return True
 
 
-def batches(paths, folder):
+def batches(labels, folder):
     made = []
-    for case in (Case(path, folder) for path in paths):
+    for case in (Case(label, folder) for label in labels):
         if not any(batch.add(case) for batch in made):
             made.append(Batch())
             made[-1].add(case)

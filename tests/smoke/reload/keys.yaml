@@ -1,6 +1,6 @@
 # The tables are indexed by regular expressions on a key's path. NAME, PORT, SPARE (another port)
 # and CLIENTS differ for each key. The probes say "alpha" wherever they can, so that it matches and
-# "beta" does not.
+# "beta" does not. In a table of single results, the first pattern that matches applies.
 
 excused:
   ^(nodes|include)$: resolved before the schema applies
@@ -22,14 +22,100 @@ shared:
   ^stream\.access-log: access log
   ^stream\.: stream
   ^log\.[^.]*$: log
-  ^log\.(tls\.|users\.certificate): log clients
+  ^log\.(tls\.|users\.certificate|forward\.(tls|ca-file)): log clients
   ^acme\.: acme
   ^cache\.: cache
   ^waf\.: waf
+  ^rate-limits\.ban-: bans  # any listener's trusted proxies are never banned
   ^rate-limit-store\.: store
   ^flow-sync\.: flow-sync
   ^vrrp\.: vrrp
   ^bgp\.: bgp
+
+# These keys have a further case, named "PLACE:PATH". Scenes, values and probes can match that name.
+places:
+  listener: ^access\.(?!name)
+  vip: ^rate-limits\.(rate|exempt|dry-run)$
+  deny: &matchers
+    ^routes\.(listeners|host(s|-regex)|path(s|-)|methods|from|(headers|cookies|query-params|when)\.)
+  # The client meets both values, so its connection must stay open.
+  harmless: ^listeners\.(tls\.(min-version|ciphers$|client-)|accept-proxy-protocol)|^access\.from
+
+# The keys that guard something. Each must have an effect in each of its places but "harmless". A
+# setting in the output of a `show` command does not count.
+guards:
+- ^(access|authentication|rate-limits|waiting-rooms)\.(?!name$)
+- ^(waf|bans|node\.syn-proxy)\.
+- ^ports\.punt\.
+- ^(vips|pools)\.(rate-limits|syn-proxy)$
+- ^(listeners|routes)\.(authentication|require|waf|rate-limit|waiting-room|origin-check)
+- ^(listeners|routes)\.preserve-forwarding-headers
+- ^(listeners|log)\.tls\.
+- ^listeners\.(mode|group|trusted-|real-ip|strict-|allow-|other-|accept-proxy|proxy-from)
+- ^listeners\.limits\.(max-|header-|body-|idle-)
+- *matchers
+- ^routes\.(internal|respond\.status|max-body-size|cors\.|cgi\.check-script)
+- ^routes\.files\.(dot-files|follow-symlinks|list-directories)
+- ^routes\.postgres\.(databases|users|applications)
+- ^routes\.cache\.(purge-from|share-auth|credential-|harmless-|key\.(user|claims))
+- ^stream\.decode-paths
+- ^log\.users\.
+- ^backends\.connections\.(tls|crl-file|verify|certificate|sni|ciphers|send-proxy)
+- ^(rate-limit-store|log\.forward)\.(tls|sni)
+- \.ca-file$
+
+# Guards whose effect no reload of one data plane can show.
+unseen:
+  ^acme\.ca-file: only the control plane connects to the CA
+  ^rate-limits\.scope: a node that is alone counts the same in either scope
+
+# What a reload may do to an open connection. No other key may close it. "moves": the connection
+# gets one more response, with `Connection: close`. A status: Weir closes the connection or responds
+# with that status, but only if a new connection now gets another result.
+connections:
+  ^listeners\.address: moves
+  ^listeners\.(protocol|accept-proxy-protocol|proxy-from)|^access\.: 421
+  ^listeners\.tls\.(enabled|min-version|ciphers|client-): 421
+  ^bans\.: 403
+
+# The next request on that connection, if a GET does not show the key.
+next:
+  max-body-size|origin-check: POST /alpha/next
+  purge-from: PURGE /alpha/next
+  ^routes\.methods: HEAD /alpha/next
+
+# If B is a short timeout, the only probe is a request that nothing else can end.
+stalled:
+  ^(backends|routes)\.timeout|per-try|^authentication\.forward\.timeout:
+    "GET /?hold=NAME HTTP/1.1\r\nHost: a\r\n\r\n"
+  limits\.header-timeout: "GET / HTTP/1.1\r\n"
+  limits\.body-timeout: "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\n"
+  limits\.idle-timeout: "OPTIONS * HTTP/1.1\r\nHost: a\r\n\r\n"
+
+# TLS clients have TLS 1.3 and a certificate without intermediates, except for these keys.
+clients:
+  "^harmless:": {}
+  \.tls\.(min-version|ciphers)$: {version: TLSv1_2}
+  \.tls\.client-certificate: {certificate: null}
+  \.tls\.client-verify-depth: {certificate: deep.pem}
+
+# A function of guards.py that runs after the requests.
+probes:
+  ^log\.(tls|users)\.: log
+  ^listeners\.(tls\.|http[23]|quic-lb)|^certificates\.(chain|key): handshakes
+  max-streams: http2_settings
+  ^routes\.postgres\.(databases|users|applications): postgres_session
+  ^listeners\.(mode|group): socket_permissions
+  ^log\.forward\.(tls|ca-file): forwarding
+  ^rate-limit-store\.(tls|sni|ca-file)|(tracing|jwt)\.ca-file: server_verification
+  jwt\.refresh: key_refresh
+  \.ban-: automatic_ban
+  ^rate-limits\.max-delay: delayed_request
+  ^rate-limits\.max-keys: many_keys
+  ^waiting-rooms\.(rate|burst|max-wait|page): full_room
+  ^waiting-rooms\.(admit-for|key-file): admission
+  ^vip:|^rate-limits\.unit|^(vips|pools)\.rate-limits|^ports\.punt: datagrams
+  syn-proxy: syn_cookies
 
 types:
   size: [16MiB, 8MiB]
@@ -48,21 +134,25 @@ files:
   rules: |
     SecRule ARGS|REQUEST_COOKIES|REQUEST_HEADERS:alpha "@streq bad-alpha" "id:7,deny,tag:alpha"
     SecRule TX:paranoia_level|TX:inbound_anomaly_score_threshold "@eq 2" "id:9,deny,tag:beta"
-    SecRule TX:allowed_methods|TX:allowed_request_content_type "@rx ^HEAD$|plain" "id:10,deny"
-    SecRule TX:crs_exclusions_drupal|TX:crs_exclusions_wordpress "@eq 1" "id:11,deny"
+    SecRule REQUEST_METHOD "@within %{tx.allowed_methods}" "id:10,deny"
+    SecRule REQUEST_HEADERS:Content-Type "@within %{tx.allowed_request_content_type}" "id:13,deny"
+    SecRule TX:crs_exclusions_drupal "@eq 2" "id:11,deny"
+    SecRule TX:crs_exclusions_wordpress "@eq 1" "id:12,deny"
   more-rules: |
     SecRule ARGS "@streq alpha" "id:8,phase:2,deny"
   www/alpha/page.alpha: alpha
   www/alpha/page.alpha.gz: compressed
   www/alpha/alpha: index of alpha
   www/alpha/.hidden: hidden
+  www/alpha/list/item: item
   www/page.alpha: outer alpha
 
 # All that match apply, in this order. A path starts at the root with "/", and else at the section
 # in which the match ends. null removes a key.
 scenes:
-  ^(?!pools|vips|access|ports|flow-sync|node\.(flows|syn-proxy|poll|sleep-max|burst-size)):
-    /listeners: [{name: NAME, address: "127.0.0.1:PORT"}]
+  ^(?!.*:|pools|vips|access|ports|flow-sync|node\.(flows|syn-proxy|poll|sleep-max|burst-size)):
+    &stream
+    /listeners: [{name: NAME, address: "127.0.0.1:PORT", limits: {idle-timeout: 1h}}]
     /routes: [{name: NAME, listeners: [NAME], backend: NAME}]
     /backends:
     - {name: NAME, balancer: maglev, hash-by: header, hash-name: alpha, table-size: 251,
@@ -70,40 +160,63 @@ scenes:
        breaker: &never {consecutive-errors: 0, error-percent: 0}, backend-breaker: *never,
        servers: [{name: s1, address: "127.0.0.1:9001"}, {name: s2, address: "127.0.0.1:9002"}]}
     - {name: NAME-other, servers: [{name: s3, address: "127.0.0.1:9003"}]}
-  ^(pools|vips|access|ports|flow-sync|node\.(flows|syn-proxy|poll|sleep-max|burst-size)):
+  ^(pools|vips|access|ports|flow-sync|node\.(flows|syn-proxy|poll|sleep-max|burst-size)): &packet
     /vips: [{name: NAME, address: 10.1.0.100, port: PORT, protocol: tcp, pool: NAME}]
     /pools:
     - {name: NAME, table-size: 251, members: [{name: s1, address: 10.2.0.11, port: 9001},
                                               {name: s2, address: 10.2.0.11, port: 9002}]}
     - {name: NAME-other, table-size: 251, members: [{name: s3, address: 10.2.0.11, port: 9003}]}
-  ^witness: {/routes.rate-limits: NAME}
+  ^(listener|harmless):access: {<<: *stream, /vips: null, /pools: null}
+  ^vip:|^rate-limits\.unit:
+    {<<: *packet, /listeners: null, /routes: null, /backends: null, /vips.rate-limits: NAME}
   ^witness|rate-limits|failure-limit|limit-cost|^rate-limit-store:
-    {/rate-limits: [{name: NAME, key: address, rate: 10000/d}]}
-  ^(pools|vips|ports).*rate-limits: {/rate-limits.rate: 10000/s}
-  ^ports.*rate-limits: {/rate-limits.unit: packets}
-  ^pools.rate-limits: {/rate-limits.key: server}
-  ^rate-limits\.|limit-cost: {/routes.rate-limits: NAME}
-  ^rate-limits\.unit:
-    {/routes: null, /listeners.protocol: tcp, /listeners.backend: NAME,
-     /listeners.rate-limits: NAME}
-  ^rate-limits\.name: {/routes.rate-limits: null}
-  ^rate-limits\.unit$: {/backends: [{name: NAME, servers: [{address: "127.0.0.1:9001"}]}]}
+    {/rate-limits: [{name: NAME, key: address, rate: 100/d}]}
+  ^witness: {/routes.rate-limits: NAME, /rate-limits.rate: 10000/d}
+  failure-limit: {/rate-limits.rate: 2/d}
+  ^rate-limits\.(?!name|unit)|limit-cost: {/routes.rate-limits: NAME}
+  "^vip:": {/routes: null}
   ^rate-limits\..*max-concurrent:
     {/rate-limits: [{name: NAME, key: "cookie:round", algorithm: concurrent, max-concurrent: 2}]}
-  ^rate-limits\.max-delay: {algorithm: leaky-bucket, rate: 10000/s}
-  ^rate-limits\.(ban-|dry-run): {rate: 2/d, ban-after: 1000/h}
+  ^rate-limits\.(algorithm|max-delay|max-keys|ban-|dry-run|prefix):
+    {key: "header:limited", missing-key: allow, rate: 2/d}
+  ^rate-limits\.max-delay: {algorithm: leaky-bucket, rate: 1/m}
+  ^rate-limits\.max-keys: {rate: 1/d}
   ^rate-limits\.missing-key: {key: "header:missing"}
-  ^rate-limits\.prefix: {key: prefix, prefix-ipv4: 32}
+  ^rate-limits\.prefix: {key: [prefix, "header:limited"], /listeners.trusted-proxies: 127.0.0.0/8}
+  \.ban-: {ban-after: 2/h}
+  # The first override applies in the round of B. The others have the value A.
   ^rate-limits\.overrides\.(key|rate|burst):
     /rate-limits.key: "cookie:round"
     /rate-limits.overrides:
-      [{key: r2, rate: 1000/d, burst: 1000}, {key: r1, rate: 1000/d, burst: 1000},
-                             {key: r3, rate: 1000/d, burst: 1000}]
+      [{key: r2, rate: 100/d, burst: 100}, {key: r1, rate: 100/d, burst: 100},
+       {key: r3, rate: 100/d, burst: 100}]
+  ^rate-limits\.overrides\.key: {/rate-limits.overrides: [{key: r2, rate: 200/d}]}
+  ^rate-limits\.overrides\.max-concurrent:
+    /rate-limits.overrides:
+      [{key: r2, max-concurrent: 2}, {key: r1, max-concurrent: 2}, {key: r3, max-concurrent: 2}]
+  ^vip:|^rate-limits\.unit|^(pools|vips|ports).*rate-limits:
+    {/rate-limits: [{name: NAME, key: address, unit: packets, rate: 1/s}]}
+  ^vip:|^rate-limits\.unit|^(pools|vips)\.rate-limits: {/vips.protocol: udp}
+  ^rate-limits\.unit: {rate: 2000/s}
+  ^pools.rate-limits: {/rate-limits.key: server}
+  ^node\.syn-proxy\.:
+    threshold: 1
+    hold: 1s
+    /vips: [{name: NAME, address: 10.1.0.100, port: PORT, protocol: tcp, pool: NAME},
+            {name: NAME-closed, address: 10.1.0.100, port: SPARE, protocol: tcp, pool: NAME-other,
+             syn-proxy: under-attack}]
+    /pools: [{name: NAME, members: [{name: s1, address: 10.2.0.11, port: 9001}]},
+             {name: NAME-other, members: [{name: s3, address: 10.2.0.11, port: 1}]}]
   ^rate-limit-store:
     {/rate-limit-store.address: "127.0.0.1:1", /rate-limit-store.password-file: ~/alpha/text}
   ^(rate-limit-store\.|backends.connections\.)(ca-|crl|certificate|sni|verify|ciphers): {tls: "on"}
   ^backends.connections\.(tls|ca-|crl|certificate|sni|verify|ciphers):
     {ca-file: ~/alpha/authority.pem, sni: alpha}
+  ^backends\.connections\.verify$: {ca-file: ~/beta/authority.pem}
+  ^backends\.connections\.(verify-depth|ciphers): {/backends.servers: [{address: "127.0.0.1:9005"}]}
+  ^rate-limit-store\.(tls|sni|ca-file): {address: "127.0.0.1:SPARE"}
+  ^rate-limit-store\.sni: {ca-file: ~/alpha/authority.pem}
+  tracing\.ca-file: {endpoint: "https://127.0.0.1:SPARE/", sample-one-in: 1}
   ^backends.connections\.fastcgi: {protocol: fastcgi, /backends.total-connections: 9}
   ^backends.connections\.uwsgi: {protocol: uwsgi}
   ^routes\.cgi\.|fastcgi-keep:
@@ -147,11 +260,13 @@ scenes:
     {/log: {path: ~/log, size: 64MiB, memory: 16MiB, address: "127.0.0.1:9092"}}
   ^log\.forward\.: {/log.forward: [{name: NAME, brokers: "127.0.0.1:1", topics: NAME}]}
   ^log\.forward\.(ca-|certificate|sasl): {tls: "on"}
+  ^log\.forward\.(tls|ca-file): {brokers: "127.0.0.1:SPARE"}
   ^log\.delay-topics\.: {/log.delay-topics: [{topic: NAME, target: NAME-target}]}
   ^log\.users\.:
     /log.users.verifiers: &alpha
-      "SCRAM-SHA-256$4096:YWxwaGFhbHBoYWFscGhh$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=:\
-      AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
+      "SCRAM-SHA-256$4096:YWxwaGFhbHBoYWFscGhh$1baabzKS348/SiIRzy024ejCPw0XcXj0wtD9+J+kfhY=:\
+      s8uzuLEbGR/kdpHAX4zXDlnnoj0JdTGUm8T/ldlSrj0="
+  ^log\.users\..*-rate: {topics.admin: NAME-*}
   ^log\.(tls\.|users\.certificate):
     /certificates: [{name: NAME, chain: ~/alpha/web.pem, key: ~/alpha/web.key}]
     /log.tls:
@@ -170,27 +285,50 @@ scenes:
     /certificates: [{name: NAME, acme: {domains: NAME.example.test}}]
   ^routes\.listeners:
     /listeners:
-      [{name: NAME, address: "127.0.0.1:PORT"}, {name: NAME-other, address: "127.0.0.1:SPARE"}]
+      [{name: NAME, address: "127.0.0.1:PORT", limits: {idle-timeout: 1h}},
+       {name: NAME-other, address: "127.0.0.1:SPARE"}]
+  "^deny:": {/listeners.backend: NAME, /routes.backend: null, /routes.respond.status: 403}
+  ^routes\.internal: {paths: /alpha/*}
+  ^stream\.decode-paths: {/routes.path-regex: ^/alpha/a;/}
+  ^listeners\.allow-unsafe: {/listeners.origin-check: "on"}
+  ^listeners\.other-protocols: {/routes: null, protocol: tls, backend: NAME}
   ^listeners\.(mode|group): {address: ~/NAME.sock}
   ^listeners\.(name|backend|protocol): {/routes: null, backend: NAME}
-  ^listeners\.(real-ip-header|trusted-hops): {trusted-proxies: 127.0.0.0/8}
-  ^authentication|\.(authentication|require)(\.|$)|cache\.key\.(user|claims):
+  ^listeners\.(real-ip-header|trusted-hops):
+    {trusted-proxies: 127.0.0.0/8, response-headers: [{name: client, value: "{client}"}]}
+  ^authentication|\.(authentication|require)(\.|$)|cache\.(share-auth|key\.(user|claims)):
     /authentication: [{name: NAME, jwt: {secret-file: ~/alpha/text}}]
-  ^authentication\.(?!name)|^routes\.(require|cache\.key\.(user|claims)):
+  ^authentication\.(?!name)|^routes\.(require|cache\.(share-auth|key\.(user|claims))):
     {/routes.authentication: NAME}
   ^listeners\.require: {/listeners.authentication: NAME}
   ^authentication\.(basic|api-key|signed|forward): {/authentication.jwt: null}
   ^authentication\.jwt\.(jwks|key-file|ca-file|refresh): {secret-file: null}
-  ^authentication\.jwt\.(ca-file|refresh): {jwks-url: "https://127.0.0.1:1/"}
+  ^authentication\.jwt\.ca-file: {jwks-url: "https://127.0.0.1:SPARE/", refresh: 1s}
+  ^authentication\.jwt\.(jwks-url|refresh):
+    {jwks-url: "https://127.0.0.1:9003/NAME/alpha/jwks", ca-file: ~/alpha/authority.pem}
+  ^authentication\.signed-request\.: {max-lifetime: 20m}
   ^authentication\.realm: {jwt.issuer: beta}
   ^authentication\.forward:
     {/authentication.forward.backend: NAME-other, /authentication.forward.timeout: 4m}
+  ^authentication\.forward\.timeout: {backend: NAME}
   waiting-room: {/waiting-rooms: [{name: NAME, rate: 1000/s, burst: 1000}]}
   ^waiting-rooms\.(?!name): {/routes.waiting-room: NAME}
+  # Only /room has the small room. Its queue outlives a reload, so a larger burst frees no place.
+  # The last round of that key therefore visits a second room.
+  ^waiting-rooms\.(rate|burst|max-wait|page):
+    /waiting-rooms: [&room {name: NAME, rate: 1/h, burst: 6, max-wait: 168h, page: ~/alpha/text}]
+    /routes: [&door {name: NAME-room, listeners: [NAME], paths: /room, waiting-room: NAME,
+                     respond: {status: 200, body: admitted}},
+              &rest {name: NAME, listeners: [NAME], backend: NAME}]
+  ^waiting-rooms\.burst:
+    /waiting-rooms: [*room, {<<: *room, name: NAME-last, burst: 1000}]
+    /routes: [{<<: *door, name: NAME-last, waiting-room: NAME-last,
+               cookies: [{name: round, value: r3}]}, *door, *rest]
+  ^waiting-rooms\.key-file: {admit-for: 24h}
   (^|\.)waf\.: {/waf.rule-set: ~/alpha/rules, /routes.waf.mode: "on"}
   ^listeners\.waf\.: {/routes.waf: null, /listeners.waf.mode: "on"}
   \.exclusions\.(?!tags): {rules: "7"}
-  ^waf\.ban-: {ban-after: 1000/h}
+  waf\.large-body: {body-limit: 1KiB}
   ^bans\.exempt: {block-lists: ~/alpha/blocked}
   ^maps\.: {/maps: [{name: NAME, from: "{header:alpha}", entries: [{equals: alpha, value: found}]}]}
   ^maps\.(?!name): {/routes.response-headers: [{name: mapped, value: "{map:NAME}"}]}
@@ -231,6 +369,7 @@ scenes:
     {/routes.cache.enabled: "on", /routes.cache.cookies: strip, /routes.cache.set-cookie: strip,
      /routes.cache.jitter: 0, /routes.cache.default-lifetime: 1h}
   ^routes\.cache\.(key|bypass)\.cookies: {/routes.cache.cookies: explicit}
+  ^routes\.cache\.harmless-headers: {credential-headers: alpha}
   \.compression\.: {min-size: 10}
   ^stream\.access-log\.(?!topic): {path: ~/NAME.log}
   ^vrrp\.: {/vrrp: {interface: sync, router-id: 51, addresses: 192.0.2.1, hang-timeout: 10m}}
@@ -240,13 +379,32 @@ scenes:
 
 # The first that matches applies: [A, B], or one text in which B has "beta" for "alpha".
 values:
+  ^harmless:.*(from|accept-proxy-protocol): [192.0.2.0/24, 198.51.100.0/24]
+  ^harmless:.*ca-file: [~/alpha/authority.pem, ~/authorities.pem]
+  ^harmless:.*crl-file: [~/alpha/crl.pem, ~/alpha/crl-of-chain.pem]
+  ^listener:access\.(from|to): [127.0.0.0/8, 192.0.2.0/24]
+  ^vip:rate-limits\.rate: [1000000/s, 1/s]
+  ^vip:rate-limits\.exempt: [10.1.0.0/24, 192.0.2.0/24]
+  ^rate-limits\.unit: [packets, bytes]
+  ^ports\.punt\.rate$: [1000000/s, 1/s]
+  syn-proxy\.threshold: [1000, 1]
+  syn-proxy\.hold: [1s, 24h]
+  tls\.client-certificate: [optional, required]
+  \.ban-after: [1000/h, 2/h]
+  \.ban-for: [2h, 1h]
+  signed-.*max-lifetime: [20m, 10m]
+  jwt\.leeway: [1h, 0s]
+  jwt\.refresh: [1h, 1s]
+  jwks-url: https://127.0.0.1:9003/NAME/alpha/jwks
+  waf\.body-limit: [1MiB, 1KiB]
   ^routes\.listeners: [NAME, NAME-other]
   uwsgi-modifier1: [5, 6]
   ^(backends|routes)\.timeout|per-try-timeout|limits\.(header|body|idle)-timeout: [10m, 100ms]
+  ^authentication\.forward\.timeout: [4m, 100ms]
   hash-seed: [1, 2]
   tcp-closing: [1s, 2s]
   mirror\.backend: [NAME-other, NAME]
-  copy-headers: [ETag, Location]
+  copy-headers: [Remote-Name, Remote-Email]
   key\.query-params: [[round, alpha], [round]]
   ^backends\.fallback: [null, NAME-other]
   ^flow-sync\.peers: ["10.9.0.2:7470", "10.9.0.3:7470"]
@@ -257,9 +415,11 @@ values:
   ^log\.delay-topics\.: NAME-alpha
   verifiers:
   - *alpha
-  - "SCRAM-SHA-256$8192:YWxwaGFhbHBoYWFscGhh$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=:\
-    AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
-  certificate-subject: CN=alpha
+  - "SCRAM-SHA-256$4096:YWxwaGFhbHBoYWFscGhh$vXuIHVLRWH5/faTykVW8y0SjjRsI/ydi0Lwz2/lbGaU=:\
+    BuCYYWQTzI9Fclq07yTkRDYqP2Pimly70VROdet++k8="
+  certificate-subject: [CN=web, CN=beta]
+  ^log\.users\.(topics|groups): NAME-alpha
+  ^log\.users\..*-rate: [1GiB, 4KiB]
   ^[a-z-]*\.name$|^log\.(forward|users)\.name: [NAME, NAME-renamed]
   \.(backend|pool)$: [NAME, NAME-other]
   elected-by: [null, NAME-other]
@@ -291,11 +451,11 @@ values:
   (accept-proxy-protocol|proxy-from)$: [192.0.2.0/24, 127.0.0.0/8]
   ^vrrp\.addresses: [192.0.2.1, 192.0.2.2]
   ^(rate-limit-store\.address|log\.forward\.brokers): ["127.0.0.1:1", "127.0.0.1:2"]
-  (endpoint|jwks-url|acme\.directory)$: https://127.0.0.1:1/alpha
-  ca-file: ~/alpha/authority.pem
-  crl-file: ~/alpha/crl.pem
+  (endpoint|acme\.directory)$: https://127.0.0.1:1/alpha
+  ca-file|jwt\.key-file: ~/alpha/authority.pem
+  crl-file: [~/alpha/crl.pem, ~/alpha/crl-of-web.pem]
   certificate-file: ~/alpha/both.pem
-  ^certificates\.chain|jwt\.key-file: ~/alpha/web.pem
+  ^certificates\.chain: ~/alpha/web.pem
   ^certificates\.key: ~/alpha/web.key
   jwks-file: ~/alpha/jwks
   (signed-.*\.file|rooms\.key-file): ~/alpha/keys
@@ -321,17 +481,25 @@ values:
   password-hash: ["{SHA}vnYzG5Xfw5nNd20vxoAh4NsDzE8=", "{SHA}opXgvd4ZONH7/TQ+Wj5WnoaOFGU="]
   \.ciphers$: [ECDHE-ECDSA-AES128-GCM-SHA256, ECDHE-ECDSA-AES256-GCM-SHA384]
   \.ciphersuites: [TLS_AES_128_GCM_SHA256, TLS_AES_256_GCM_SHA384]
-  tls\.groups: [X25519, P-384]
+  tls\.groups: [P-256, P-384]
   (-hex|md5|quic-lb\.key)$: [aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa, bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb]
   server-id$: [aa, bb]
-  ^rate-limits\.key|(jwt|api-key)\.from: ["cookie:round", "query:alpha"]
-  ^rate-limits\.overrides\.key: [r2, none]
-  ^rate-limits\..*burst: [1000, 2000]
-  ^rate-limits\.algorithm: [token-bucket, sliding-window]
-  ^rate-limits\.prefix-ipv4: [32, 31]
-  (^rate-limits.*\.rate|ban-after)$: [1000/d, 2000/d]
-  ^waiting-rooms\.(rate): [1000/s, 2000/s]
-  ^waiting-rooms\.(burst): [1000, 2000]
+  # A new credential header would empty the cache of every route.
+  (jwt|api-key)\.from: ["header:Authorization", "query:beta"]
+  ^rate-limits\.key: ["cookie:round", ["cookie:round", path]]
+  ^rate-limits\.overrides\.key: [none, r2]
+  ^rate-limits\..*burst: [100, 200]
+  ^rate-limits\.algorithm: [token-bucket, leaky-bucket]
+  ^rate-limits\.prefix-ipv4: [32, 24]
+  ^rate-limits\.prefix-ipv6: [128, 64]
+  ^rate-limits\.missing-key: [address, allow]
+  ^rate-limits\.max-delay: [5m, 1ms]
+  ^rate-limits\.max-keys: [100000, 64]
+  ^rate-limits.*\.rate$: [100/d, 200/d]
+  ^waiting-rooms\.rate: [1000000/s, 1/h]
+  ^waiting-rooms\.burst: [1000, 6]
+  ^waiting-rooms\.admit-for: [2h, 1h]
+  ^waiting-rooms\.max-wait: [168h, 1s]
   jwt\.algorithm: [HS256, HS384]
   (\.variable|^maps\.from)$: "{header:alpha}"
   \.paths$|\.try$|files\.fallback|cgi\.script: /alpha/page.alpha

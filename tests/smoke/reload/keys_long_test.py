@@ -11,7 +11,7 @@ from reload.keys_test import RELOADABLE, check
 class All(unittest.TestCase):
     def test_keys(self):
         pattern = os.environ.get("WEIR_KEYS", "")
-        check(self, [path for path in RELOADABLE if re.search(pattern, path)], [1, 64])
+        check(self, [label for label in RELOADABLE if re.search(pattern, label)], [1, 64])
 
 
 if __name__ == "__main__":

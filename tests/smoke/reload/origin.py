@@ -1,18 +1,22 @@
 """Servers that respond with what they have received. They detect TLS, the PROXY protocol, FastCGI
 and uwsgi, and hold a request with `hold=TOKEN` until `release()`."""
 
+import collections
 import contextlib
+import pathlib
 import re
 import socket
 import socketserver
 import threading
 import weakref
 
-PORTS, HOLDING = (9001, 9002, 9003, 9004), (9001, 9002)
+PORTS, HOLDING = (9001, 9002, 9003, 9004, 9005), (9001, 9002)
+OLD_TLS = 9005  # has only TLS 1.2, and two intermediate certificates
 HEADERS = (b"Content-Type: text/html\r\nLocation: /alpha/inner\r\nETag: \"1\"\r\nAlpha: alpha\r\n"
            b"Set-Cookie: alpha=1; Path=/alpha/; Domain=alpha\r\n")
 ESI = b'<esi:include src="/alpha/missing" onerror="continue"/>' * 3
 held = {}  # events, by token
+fetches = collections.Counter()  # of key sets, by case
 connections = weakref.WeakSet()
 
 
@@ -54,14 +58,22 @@ class Origin(socketserver.BaseRequestHandler):
         if token and self.server.port in HOLDING:
             held.setdefault(token[1].decode(), threading.Event()).wait()
         body = self.notes.encode() + b"\n" + head + ESI * (b"/page" in head)
+        status, headers = 404 if b"/missing" in head else 200, HEADERS
+        if key_set := re.match(rb"GET /(k\d+)/(alpha|beta)/jwks", head):
+            fetches[key_set[1].decode()] += 1
+            body = pathlib.Path(self.server.folder, key_set[2].decode(), "jwks").read_bytes()
+        elif re.search(rb"(?i)\nx-forwarded-method:", head):  # forward authentication
+            status = 401 if status == 404 else 200
+            asked = re.findall(rb"(?im)^(?:GET |host:|alpha:|beta:).*", head)
+            headers = b"Remote-Name: %d %s\r\n" % (self.server.port, b" ".join(asked))
         return b"%s %d X\r\n%s%sContent-Length: %d\r\n\r\n%s" % (
-            status_line, 404 if b"/missing" in head else 200, HEADERS,
+            status_line, status, headers,
             b"Cache-Control: max-age=3600\r\n" * (b"/object" in head), len(body),
             b"" if head.startswith(b"HEAD") else body)
 
     def http(self, stream, client):
         head = b"".join(iter(lambda: stream.readline().rstrip(b"\r\n") + b"\n", b"\n"))
-        if head.startswith(b"PRI"):
+        if not head or head.startswith(b"PRI"):
             return False
         length = re.search(rb"(?i)content-length: (\d+)", head)
         stream.read(int(length[1]) if length else 0)

@@ -1,9 +1,7 @@
 """Runs a batch of cases, and compares a process that has reloaded with one that has started."""
 
-import base64
 import concurrent.futures
 import contextlib
-import datetime
 import difflib
 import itertools
 import json
@@ -13,18 +11,15 @@ import re
 import ssl
 import threading
 
-from cryptography import x509
-from cryptography.hazmat.primitives import hashes, serialization
-
-from certificates import Authority
 from http_server import Server
-from lab import Lab, LabError, run, wait_until
+from lab import Lab, LabError, wait_until
 from networks import Routed
 from plane import Plane, best_driver, node
-from reload import cases, origin, probes
+from reload import cases, files, keep_alive, origin, probes
+from reload.client import SECONDS, Client
 
 CPUS = sorted(os.sched_getaffinity(0))
-ENDS_WORK = r"access\.|bans\."  # these apply to open connections
+ENDS_WORK = r"access\.|bans\."  # these end requests in progress, the former only on a VIP
 PER_WORKER = r"backends\.max-(requests|connections)"
 IDENTITY = "name", "backend", "address", "port", "protocol"
 COUNTS = "requests", "accepted", "flows_created", "allowed"
@@ -32,30 +27,13 @@ COUNTS = "requests", "accepted", "flows_created", "allowed"
 NO_GAUGES = r"_total|_seconds|neighbours|small_buffers|memory_bytes|disk_used|store_pending"
 
 
-def write_files(folder):
-    """Both certificates have the same key, so that a reload can change either file alone."""
-    for word in ("alpha", "beta"):
-        home, authority = pathlib.Path(folder, word), Authority(f"{folder}/{word}")
-        pair = authority.issue("web", "alpha", "127.0.0.1")
-        if word == "beta":
-            (home / "web.key").write_bytes((home / "../alpha/web.key").read_bytes())
-            run(["openssl", "req", "-x509", "-key", pair["key"], "-subj", "/CN=beta", "-out",
-                 pair["chain"]])
-        now, day = datetime.datetime.now(datetime.UTC), datetime.timedelta(1)
-        issuer = x509.load_pem_x509_certificate((home / "authority.pem").read_bytes()).subject
-        crl = x509.CertificateRevocationListBuilder(issuer, now - day, now + day).sign(
-            serialization.load_pem_private_key((home / "authority.key").read_bytes(), None),
-            hashes.SHA256())
-        files = {name: text.replace("alpha", word) for name, text in cases.TABLE["files"].items()}
-        secret = base64.urlsafe_b64encode(files["text"].strip().encode()).decode().rstrip("=")
-        files |= {"jwks": json.dumps({"keys": [{"kty": "oct", "alg": "HS256", "k": secret}]}),
-                  "crl.pem": crl.public_bytes(serialization.Encoding.PEM).decode(),
-                  "both.pem": (home / "web.pem").read_text() + (home / "web.key").read_text(),
-                  "blocked": "127.1.0.0/16\n127.2.0.0/15\n" if word == "alpha" else "192.0.2.1\n"}
-        for name, text in files.items():
-            (home / name).parent.mkdir(parents=True, exist_ok=True)
-            (home / name).write_text(text)
-            (home / name).chmod(0o600)
+def server_context(folder, certificate):
+    context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH,
+                                         cafile=f"{folder}/alpha/authority.pem")
+    context.load_cert_chain(f"{folder}/alpha/{certificate}")
+    context.verify_mode = ssl.CERT_OPTIONAL
+    context.sni_callback = lambda client, name, _: setattr(client, "sni", name)
+    return context
 
 
 def complete(config, network, driver, workers):
@@ -80,7 +58,10 @@ class Rig:
 
     def __init__(self, build):
         self.build, self.stack, self.connecting = build, contextlib.ExitStack(), threading.Lock()
-        self.faults, self.effects, self.plane = [], set(), None
+        self.faults, self.plane = [], None
+        self.effects, self.client_effects = set(), set()  # the latter without `show` commands
+        self.open, self.reused = {}, set()  # connections by case; the cases that have had one
+        self.reconnected = []  # the cases whose connections the last reload has closed
 
     def __enter__(self):
         with self.stack as stack:
@@ -90,16 +71,14 @@ class Rig:
             member.address("eth0", "10.2.0.12/24")
             lab.wire(here, "sync", lab.namespace("far"), "sync")
             here.address("sync", "10.9.0.1/24")
-            write_files(self.folder)
-            self.secret = cases.TABLE["files"]["text"].strip()
-            tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH,
-                                             cafile=f"{self.folder}/alpha/authority.pem")
-            tls.load_cert_chain(f"{self.folder}/alpha/both.pem")
-            tls.verify_mode = ssl.CERT_OPTIONAL
-            tls.sni_callback = lambda client, name, _: setattr(client, "sni", name)
+            files.write(self.folder)
+            self.server_tls, old_tls = (server_context(self.folder, name)
+                                        for name in ("both.pem", "deep.pem"))
+            old_tls.maximum_version = ssl.TLSVersion.TLSv1_2
             for namespace, port in itertools.product((here, member), origin.PORTS):
                 server = stack.enter_context(Server(namespace, ("", port), origin.Origin))
-                server.tls = tls
+                server.tls = old_tls if port == origin.OLD_TLS else self.server_tls
+                server.folder = self.folder
             stack.enter_context(here.entered())
             self.pool = concurrent.futures.ThreadPoolExecutor(4 * cases.BATCH_SIZE)
             stack.callback(self.pool.shutdown, False)
@@ -137,6 +116,7 @@ class Rig:
             raise
         finally:
             origin.release()
+            self.close_connections()
         self.plane.process.assert_clean_end()
 
     def is_ready(self):
@@ -145,27 +125,50 @@ class Rig:
             return self.plane.call("show.status")
         return False
 
-    def refusals(self):
-        return [row["packets"] for row in self.plane.call("show.drops")["drops"]
-                if row["reason"] in ("access", "no-member")]
+    def drops(self, reasons):
+        return {row["reason"]: row["packets"] for row in self.plane.call("show.drops")["drops"]
+                if row["reason"] in reasons}
+
+    def close_connections(self):
+        while self.open:
+            self.open.popitem()[1].close()
 
     def end_flows(self):
         self.plane.ctl("flows", "end", "--client", "10.1.0.10")
 
     def gauges(self):
-        return {row["name"]: row["value"] for row in self.plane.call("show.counters")["counters"]
-                if not re.search(NO_GAUGES, row["name"])}
+        rows = self.plane.call("show.counters")["counters"]
+        return {"old generations": len(self.plane.call("show.status").get("old_generations", ())),
+                **{row["name"]: row["value"] for row in rows
+                   if not re.search(NO_GAUGES, row["name"])}}
+
+    def probe(self, client):
+        """Uses the connection from before the reload, and opens one for the next reload."""
+        case = client.case
+        if connection := self.open.pop(case.name, None):
+            self.reused.add(case.label)
+        seen, was_closed = probes.probe(client, connection)
+        if was_closed:
+            self.reconnected.append(case)
+        if connection := not case.is_packet and keep_alive.open_and_use(client):
+            self.open[case.name] = connection
+        return seen
+
+    def is_idle(self):
+        """A server's slot may be released after its response has reached the client."""
+        return not any(row["active"] for row in self.plane.call("show.backends")["backends"]
+                       if row["name"] in self.open)
 
     def observe(self, batch, side, number):
         """Returns {case: {probe: result}}. What belongs to no case is under None."""
-        clients = [probes.Client(self, case, side, number) for case in batch.cases]
+        clients = [Client(self, case, side, number) for case in batch.cases]
         seen = {None: {}, **{case.name: {} for case in batch.cases}}
         if batch.cases[0].is_packet:  # each round has the same source ports
             wait_until(self.plane.members_resolved, 20, "the MAC addresses of the servers")
             self.end_flows()
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
-            for client, responses in zip(clients, pool.map(probes.Client.probe, clients)):
-                seen[client.case.name] = {f"response {n}": text for n, text in enumerate(responses)}
+            seen |= zip((case.name for case in batch.cases), pool.map(self.probe, clients))
+        wait_until(self.is_idle, 10, "idle backends")
         for command, text in sorted((command, json.dumps(probes.settings(row)))
                                     for command, row in probes.rows(self.plane.call)):
             owners = [name for name in re.findall(r"\bk\d{4}\b", text)[:1] if name in seen] or [
@@ -179,7 +182,7 @@ class Rig:
         seen[None]["show config"] = self.plane.call("show.config")["config"].replace("\n", " ")
         seen[None]["show config"] = re.sub(r"cores: \[[^]]*\]", "", seen[None]["show config"])
         return seen, self.crowd([each for each in clients if each.is_served and
-                                 not re.match(ENDS_WORK, each.case.path)], seen)
+                                 not re.match(ENDS_WORK, each.case.label)], seen)
 
     def crowd(self, clients, seen):
         """Sends three more requests for each case, which stay at a server, wait, or get a response.
@@ -203,11 +206,11 @@ class Rig:
                 token = f"{client.case.name}-{index}"
                 work[client][token] = self.pool.submit(
                     client.send, f"GET /alpha/page.alpha?alpha=alpha&hold={token}&",
-                    source_port=20 + index, seconds=30 * probes.SECONDS)
+                    source_port=20 + index, seconds=30 * SECONDS)
             try:
                 wait_until(settled, 10, "requests to arrive")
             except LabError as error:
-                error.add_note(str([client.case.path for client in clients
+                error.add_note(str([client.case.label for client in clients
                                     if not seen[client.case.name]["crowd"]]))
                 raise
         return [(client.case, token in origin.held, response) for client in clients
@@ -222,7 +225,7 @@ class Rig:
         for case, was_at_server, response in work:
             text = response.result() if response.done() else "no response"
             if not re.match(r"HTTP/1.1 " + ("200" if was_at_server else ""), text):
-                self.faults.append(f"{case.path}: work did not finish {event}: {text[:200]!r}")
+                self.faults.append(f"{case}: work did not finish {event}: {text[:200]!r}")
 
     def reload(self, batch, side, workers):
         """A client that the batch does not name sends requests meanwhile. Its state must stay: the
@@ -236,12 +239,12 @@ class Rig:
             cached, placed = client.send("GET /alpha/object"), [
                 client.send("POST /", {"Alpha": number}) for number in range(4)]
             return ((re.search(r"(?i)request-id: (\S+)", cached.partition("\n\n")[2])[1],
-                     probes.Client(self, self.witness, 0, 99).send("GET /")[:12],
+                     Client(self, self.witness, 0, 99).send("GET /")[:12],
                      moves or [re.search(r"port \d+", text)[0] for text in placed]),
                     int(re.search(r";r=(\d+)", placed[-1])[1]))
 
         moves = any(case.path in ("x-placement", "node.hash-seed") for case in batch.cases)
-        client = probes.Client(self, self.witness, 0, 1)
+        client = Client(self, self.witness, 0, 1)
         (state, quota), before = look(), counts()
         self.plane.write(self.configuration(batch, side, workers))
         reload = self.pool.submit(self.plane.ctl, "reload")
@@ -254,7 +257,7 @@ class Rig:
             self.faults.append(f"state is lost: {lost} {state} {later}, {quota} {left}, {batch}")
 
     def compare(self, batch, event, seen, expected):
-        paths = {None: batch, **{case.name: case.path for case in batch.cases}}
+        paths = {None: batch, **{case.name: case.label for case in batch.cases}}
         for name, path in paths.items():
             for probe in sorted({*seen[name], *expected[name]}):
                 texts = [re.split(r"\n|, |  ", str(each[name].get(probe)))
@@ -285,7 +288,12 @@ class Rig:
                         if workers > 1 and re.match(PER_WORKER, case.path):
                             seen[case.name]["crowd"] = expected[case.name]["crowd"]
                     self.compare(batch, event, seen, expected)
+                    while self.reconnected:
+                        case = self.reconnected.pop()
+                        if fresh_a[case.name]["next request"] == fresh_b[case.name]["next request"]:
+                            self.faults.append(f"{case}: a connection is closed needlessly {event}")
                 self.finish(work, "without a reload")
+                self.close_connections()
                 if batch.cases[0].is_packet:
                     self.end_flows()
                 try:
@@ -293,5 +301,9 @@ class Rig:
                 except LabError:
                     left = self.gauges().items() - gauges.items()
                     self.faults.append(f"{batch}: gauges stay at {left}")
-        self.effects |= {case.path for case in batch.cases
-                         if fresh_a[case.name] != fresh_b[case.name]}
+        for case in batch.cases:
+            a, b = fresh_a[case.name], fresh_b[case.name]
+            if changed := {probe for probe in {*a, *b} if a.get(probe) != b.get(probe)}:
+                self.effects.add(case.label)
+            if changed - probes.SHOWS.keys():
+                self.client_effects.add(case.label)
