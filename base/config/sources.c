@@ -3,8 +3,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <jansson.h>
-#include <pthread.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -12,30 +10,37 @@
 #include "base/check.h"
 #include "base/hash/siphash.h"
 #include "base/log.h"
-#include "base/os/clock.h"
 #include "base/os/file.h"
 #include "base/os/monitor_client.h"
 
 #define STAMP_PREFIX "#stamp"
-#define STAMP_SIZE   (sizeof(STAMP_PREFIX) + 51)  // three numbers, and the line's end
-#define SETTLE_NS    (2 * NANOSECONDS_PER_SECOND) // a newer file may change again within its ctime
+#define STAMP_SIZE   (sizeof(STAMP_PREFIX) + 51) // three numbers, and the line's end
 
 struct stamp {
     uint64_t text_size, files_hash, revision_hash;
 };
 
-// The result of the last reading of the files.
-static struct {
-    json_t *versions; // by path; owned, or NULL
-    bool assembles;
-    uint64_t hash;
-} cache;
-static pthread_mutex_t cache_lock = PTHREAD_MUTEX_INITIALIZER;
-
 const char *sources_revision_file(const char *fallback)
 {
     const char *path = getenv(SOURCES_VARIABLE);
     return path ? path : fallback;
+}
+
+// Returns the whole text's size and no hashes if the last line is no stamp.
+static struct stamp parse_stamp(struct span text)
+{
+    char line[STAMP_SIZE + 1] = "";
+    const size_t offset = text.size - STAMP_SIZE;
+    if (text.size >= STAMP_SIZE)
+        memcpy(line, text.data + offset, STAMP_SIZE);
+    struct stamp stamp;
+    char *rest = line + strlen(STAMP_PREFIX);
+    stamp.text_size = strtoull(rest, &rest, 16);
+    stamp.files_hash = strtoull(rest, &rest, 16);
+    stamp.revision_hash = strtoull(rest, &rest, 16);
+    bool is_valid = strncmp(line, STAMP_PREFIX, strlen(STAMP_PREFIX)) == 0 && stamp.revision_hash &&
+                    stamp.text_size <= offset && offset - stamp.text_size <= 1;
+    return is_valid ? stamp : (struct stamp){.text_size = text.size, .files_hash = OWNERSHIP_NONE};
 }
 
 char *sources_stamp(struct span text, uint64_t files_hash, struct span revision)
@@ -44,9 +49,9 @@ char *sources_stamp(struct span text, uint64_t files_hash, struct span revision)
     size_t size = 0;
     FILE *out = open_memstream(&stamped, &size);
     CHECK(out);
-    text = sources_unstamped(text);
+    text.size = parse_stamp(text).text_size;
     (void)fwrite(text.data, 1, text.size, out);
-    if (sources_revision_file(NULL))
+    if (sources_revision_file(NULL) || files_hash != OWNERSHIP_NONE)
         (void)fprintf(out, "%s" STAMP_PREFIX " %016zx %016" PRIx64 " %016" PRIx64 "\n",
                       text.size > 0 && text.data[text.size - 1] == '\n' ? "" : "\n", text.size,
                       files_hash, sources_hash(revision));
@@ -54,59 +59,24 @@ char *sources_stamp(struct span text, uint64_t files_hash, struct span revision)
     return stamped;
 }
 
-// `line` is at `offset` of its text. Returns zeros if it is no stamp.
-static struct stamp parse_stamp(char line[static STAMP_SIZE + 1], size_t offset)
-{
-    struct stamp stamp;
-    char *rest = line + strlen(STAMP_PREFIX);
-    stamp.text_size = strtoull(rest, &rest, 16);
-    stamp.files_hash = strtoull(rest, &rest, 16);
-    stamp.revision_hash = strtoull(rest, &rest, 16);
-    bool is_valid = strncmp(line, STAMP_PREFIX, strlen(STAMP_PREFIX)) == 0 &&
-                    stamp.text_size <= offset && offset - stamp.text_size <= 1;
-    return is_valid ? stamp : (struct stamp){0};
-}
-
-struct span sources_unstamped(struct span text)
-{
-    char line[STAMP_SIZE + 1] = "";
-    if (text.size < STAMP_SIZE)
-        return text;
-    memcpy(line, text.data + text.size - STAMP_SIZE, STAMP_SIZE);
-    const struct stamp stamp = parse_stamp(line, text.size - STAMP_SIZE);
-    return stamp.revision_hash ? span_of(text.data, stamp.text_size) : text;
-}
-
 bool sources_is_stamped(struct span text)
 {
-    return sources_unstamped(text).size < text.size;
+    return parse_stamp(text).revision_hash != 0;
 }
 
 uint64_t sources_hash(struct span text)
 {
-    text = config_take_skipped(sources_unstamped(text), NULL);
+    text = config_take_skipped(span_of(text.data, parse_stamp(text).text_size), NULL);
     return siphash24((struct siphash_key){0, 0}, text.size > 0 ? (const void *)text.data : "",
                      text.size);
 }
 
-// Returns a number that changes with the file, or 0 if the file is too new to rely on that.
-static json_int_t version_of(const char *path, struct stat *status)
-{
-    *status = (struct stat){.st_mode = S_IFREG};
-    (void)privileged_stat(path, status);
-    const uint64_t changed_ns = ((uint64_t)status->st_ctim.tv_sec * NANOSECONDS_PER_SECOND) +
-                                (uint64_t)status->st_ctim.tv_nsec;
-    if (clock_realtime_ns() - changed_ns < SETTLE_NS)
-        return 0;
-    return (json_int_t)siphash24((struct siphash_key){changed_ns, status->st_ino}, "", 0);
-}
-
 // A pipe is not opened, which its writer would notice.
-static int open_and_remember(const char *path, const void *context)
+static int open_source(const char *path, const void *context)
 {
     const struct config_assembly *files = context;
-    struct stat status;
-    json_object_set_new_nocheck(cache.versions, path, json_integer(version_of(path, &status)));
+    struct stat status = {.st_mode = S_IFREG};
+    (void)privileged_stat(path, &status);
     errno = EINVAL;
     if (!S_ISREG(status.st_mode) && !S_ISDIR(status.st_mode))
         return -1;
@@ -114,32 +84,36 @@ static int open_and_remember(const char *path, const void *context)
                        : privileged_open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 }
 
-static uint64_t hash_files(const struct config_assembly *files, bool assembles)
+// Hashes the file at `path` as if it were the main file. Sets `*stamp` to the stamp of that file.
+static uint64_t hash_files(const struct config_assembly *files, const char *path,
+                           struct stamp *stamp)
 {
-    bool is_current = cache.assembles == assembles && json_object_get(cache.versions, files->path);
-    for (void *it = json_object_iter(cache.versions); it && is_current;
-         it = json_object_iter_next(cache.versions, it)) {
-        json_int_t version = version_of(json_object_iter_key(it), &(struct stat){0});
-        is_current = version != 0 && version == json_integer_value(json_object_iter_value(it));
-    }
-    if (is_current)
-        return cache.hash;
-    json_decref(cache.versions);
-    cache.versions = json_object();
     const struct config_assembly assembly = {
-        .path = files->path, .open = open_and_remember, .context = files};
+        .path = files->path, .open = open_source, .context = files};
     struct config_problems problems = {.items = NULL};
     size_t size = 0;
-    char *text = file_read_descriptor(open_and_remember(files->path, files), &size);
-    if (text && assembles)
+    char *text = file_read_descriptor(open_source(path, files), &size);
+    *stamp = parse_stamp(span_of(text, size));
+    if (text)
         config_assemble(&assembly, &text, &size, &problems);
     config_problems_fini(&problems);
-    cache.assembles = assembles;
-    cache.hash = text ? sources_hash(span_of(text, size)) : 0;
-    if (!text) // the cause may be a lack of descriptors
-        json_object_clear(cache.versions);
+    const uint64_t hash = text ? sources_hash(span_of(text, size)) : 0;
     free(text);
-    return cache.hash;
+    return hash;
+}
+
+// A main file that needs assembly becomes FILE.source when a commit replaces it.
+static uint64_t hash_included(const struct config_assembly *files, uint64_t files_hash)
+{
+    char path[PATH_MAX];
+    size_t size = 0;
+    char *text = file_read_descriptor(open_source(files->path, files), &size);
+    const bool is_source = text && config_needs_assembly(span_of(text, size), false);
+    free(text);
+    (void)snprintf(path, sizeof(path), "%s" CONFIG_SOURCE_SUFFIX, files->path);
+    if (is_source)
+        return files_hash;
+    return access(path, F_OK) == 0 ? hash_files(files, path, &(struct stamp){0}) : OWNERSHIP_NONE;
 }
 
 // A revision file that the operator's files have replaced gets this second name.
@@ -149,42 +123,45 @@ static const char *name_replaced(char path[static PATH_MAX])
     return path;
 }
 
-struct sources sources_survey(const struct config_assembly *files, bool assembles)
+struct sources sources_survey(const struct config_assembly *files, bool reads_included)
 {
-    // In doubt a commit stays.
-    struct sources sources = {.selects_revision = sources_revision_file(NULL) != NULL};
-    if (assembles && monitor_is_attached()) {
+    const char *revision = sources_revision_file(NULL);
+    struct sources sources = {.selects_revision = revision != NULL}; // in doubt a commit stays
+    if (monitor_is_attached()) {
         struct monitor_reply reply;
-        if (monitor_request(MONITOR_ASSEMBLE, SOURCES_SURVEY, &reply) == 0)
+        if (monitor_request(MONITOR_ASSEMBLE,
+                            reads_included ? SOURCES_SURVEY_INCLUDED : SOURCES_SURVEY, &reply) == 0)
             memcpy(&sources, reply.text, sizeof(sources));
         return sources;
     }
+    struct ownership_hashes *hashes = &sources.hashes;
+    struct stamp stamp;
+    hashes->files = hash_files(files, files->path, &stamp);
+    hashes->included = reads_included ? hash_included(files, hashes->files) : OWNERSHIP_NONE;
+    hashes->overridden = stamp.files_hash;
+    if (!revision)
+        return sources;
     char path[PATH_MAX];
-    char line[STAMP_SIZE + 1] = "";
-    struct stat status = {.st_size = 0};
-    struct stat replaced;
-    struct stamp stamp = {0};
-    int fd = open(sources_revision_file(""), O_RDONLY | O_CLOEXEC);
-    if (fd >= 0 && fstat(fd, &status) == 0 &&
-        pread(fd, line, STAMP_SIZE, status.st_size - (off_t)STAMP_SIZE) > 0)
-        stamp = parse_stamp(line, (size_t)status.st_size - STAMP_SIZE);
-    fd_close(&fd);
-    pthread_mutex_lock(&cache_lock);
-    sources.files_hash = hash_files(files, assembles);
-    pthread_mutex_unlock(&cache_lock);
-    sources.revision_hash = stamp.revision_hash;
+    struct stat status, replaced;
+    size_t size = 0;
+    char *text = file_read(revision, &size);
+    stamp = parse_stamp(span_of(text, size));
+    free(text);
+    const bool is_replaced = stat(revision, &status) == 0 &&
+                             stat(name_replaced(path), &replaced) == 0 &&
+                             replaced.st_ino == status.st_ino;
+    hashes->revision = stamp.revision_hash;
+    hashes->overridden = is_replaced ? OWNERSHIP_NONE : stamp.files_hash;
     sources.selects_revision =
-        stamp.revision_hash &&
-        (sources.files_hash == stamp.revision_hash ||
-         (sources.files_hash == stamp.files_hash &&
-          (stat(name_replaced(path), &replaced) != 0 || replaced.st_ino != status.st_ino)));
+        ownership_decide(OWNERSHIP_SEPARATE, hashes, OWNERSHIP_LOAD).action ==
+        OWNERSHIP_LOAD_REVISION;
     return sources;
 }
 
 struct sources sources_of(const char *main_path)
 {
     return sources_revision_file(NULL)
-               ? sources_survey(&(struct config_assembly){.path = main_path}, true)
+               ? sources_survey(&(struct config_assembly){.path = main_path}, false)
                : (struct sources){0};
 }
 

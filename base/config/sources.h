@@ -1,12 +1,12 @@
-// The two sources of a node of `weirctl run`: the operator's files, which Weir never writes, and
-// the revision file, which the control plane writes. The one that has changed last runs.
+// Reads the facts for ownership_decide() from the disk. Any thread may call these functions.
 //
-// A revision file ends with a stamp, which has the hash of the operator's files at its commit. One
-// rename therefore installs a revision and selects it, and a start, an upgrade and a reload all
-// choose alike. Any thread may call these functions.
+// A node of `weirctl run` has two sources: the operator's files, which Weir never writes, and the
+// revision file. A written revision ends with a stamp, which has the hash of the operator's files
+// at its commit. One rename therefore installs a revision and selects it.
 #pragma once
 
 #include "base/config/assemble.h"
+#include "base/config/ownership.h"
 
 // Names the revision file. Without it there is one source, which commits replace.
 #define SOURCES_VARIABLE "WEIR_REVISION_FILE"
@@ -21,19 +21,20 @@ enum sources_request {
     SOURCES_SURVEY, // the reply's text is a struct sources
     SOURCES_RAN_FILES,
     SOURCES_RAN_REVISION,
+    SOURCES_SURVEY_INCLUDED,
+    SOURCES_RUNNING, // MONITOR_PREPARE resolves the stored files of the running text again
 };
 
 struct sources {
-    uint64_t files_hash;    // of the assembled files; 0: they cannot be read
-    uint64_t revision_hash; // of the committed text; 0: there is none
+    struct ownership_hashes hashes; // without `written` and `running`; `revision` needs two sources
     bool selects_revision;
 };
 
 // Returns the revision file's path, or else `fallback`.
 const char *sources_revision_file(const char *fallback);
 
-// Reads the files only if one has changed. Without `assembles`, only the main file counts.
-struct sources sources_survey(const struct config_assembly *files, bool assembles);
+// Reads the files. `included` is OWNERSHIP_NONE without `reads_included`.
+struct sources sources_survey(const struct config_assembly *files, bool reads_included);
 // As sources_survey(), but all zeros if there is only one source.
 struct sources sources_of(const char *main_path);
 // Returns the path of the source that `sources` selects.
@@ -44,9 +45,8 @@ const char *sources_select(const char *main_path);
 // Records what the data plane has loaded, so that undoing an edit does not revive a revision.
 void sources_record(bool is_revision);
 
-// Returns `text` with a stamp for `revision` if there are two sources, for free().
+// Returns `text` with a stamp for `revision`, for free(). One source needs none for OWNERSHIP_NONE.
 char *sources_stamp(struct span text, uint64_t files_hash, struct span revision);
-struct span sources_unstamped(struct span text);
 bool sources_is_stamped(struct span text);
 
 // Ignores a stamp, and the comments on skipped files.

@@ -66,6 +66,11 @@ static int prepare(struct monitor *monitor, uint32_t which, bool assembles, char
     char draft[FILE_BESIDE_SIZE];
     if (!options->config_path)
         return ENOENT;
+    if (which == SOURCES_RUNNING) {
+        grants_destroy(monitor->prepared);
+        monitor->prepared = grants_create(options, grants_text(monitor->running));
+        return 0;
+    }
     const char *path =
         which == SOURCES_MAIN ? options->config_path : sources_revision_file(options->config_path);
     file_name_beside(path, draft);
@@ -103,19 +108,19 @@ static int assemble(struct monitor *monitor, const char *path, struct monitor_re
     return reply->fd < 0 ? ENOMEM : 0;
 }
 
-static struct sources survey(const struct monitor_options *options)
+static struct sources survey(const struct monitor_options *options, bool reads_included)
 {
     return sources_survey(&(struct config_assembly){.path = options->config_path,
                                                     .open = trust_open_config,
                                                     .context = options->user},
-                          true);
+                          reads_included);
 }
 
 static int serve_sources(const struct monitor_options *options, uint32_t request,
                          struct monitor_reply *reply)
 {
-    if (request == SOURCES_SURVEY && options->config_path) {
-        const struct sources sources = survey(options);
+    if ((request == SOURCES_SURVEY || request == SOURCES_SURVEY_INCLUDED) && options->config_path) {
+        const struct sources sources = survey(options, request == SOURCES_SURVEY_INCLUDED);
         memcpy(reply->text, &sources, offsetof(struct sources, selects_revision) + sizeof(bool));
         return 0;
     }
@@ -138,7 +143,7 @@ void monitor_follow_file(struct monitor *monitor)
 {
     error_buffer errbuf;
     bool is_revision = sources_revision_file(NULL) && monitor->options.config_path &&
-                       survey(&monitor->options).selects_revision;
+                       survey(&monitor->options, false).selects_revision;
     if (prepare(monitor, is_revision ? SOURCES_REVISION : SOURCES_MAIN, true, errbuf) == 0 &&
         grants_config(monitor->prepared))
         commit(monitor);

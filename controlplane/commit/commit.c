@@ -557,24 +557,13 @@ bool commit_has_node(const struct commit *commit, const char *name)
     return history_member(commit, name);
 }
 
-static bool has_hand_edit(const struct commit *commit)
-{
-    for (uint32_t i = 0; i < commit->member_count; i++) {
-        const struct member *member = &commit->members[i];
-        if (!member->away && strstr(json_string_value(member->reason), COMMIT_EDITED))
-            return true;
-    }
-    return false;
-}
-
 bool commit_is_repeat(const struct commit *commit, const json_t *arguments)
 {
     const struct revision *active = history_find(commit, commit->active);
     json_t *text = json_object_get(arguments, "text");
     const struct revision *source =
         history_find(commit, get_unsigned(arguments, text ? "base" : "revision"));
-    if (!active || !source || (text && source != active) || commit->proposed ||
-        has_hand_edit(commit))
+    if (!active || !source || (text && source != active) || commit->proposed)
         return false;
     uint64_t trial_ms = get_unsigned(arguments, "confirm_within_ms");
     if (trial_ms > 0 ? active->confirm_within_ms != trial_ms : active->confirm_until_ms > 0)
@@ -591,6 +580,14 @@ bool commit_is_repeat(const struct commit *commit, const json_t *arguments)
     return is_same;
 }
 
+// Files that have expired equal no others.
+static bool same_files(const struct revision *a, const struct revision *b)
+{
+    return !json_is_null(a->files) && !json_is_null(b->files) &&
+           (json_object_size(a->files) + json_object_size(b->files) == 0 ||
+            json_equal(a->files, b->files));
+}
+
 bool commit_undoes(const struct commit *commit, uint64_t revision, uint64_t trial)
 {
     const struct revision *tried = history_find(commit, trial);
@@ -601,6 +598,30 @@ bool commit_undoes(const struct commit *commit, uint64_t revision, uint64_t tria
     return tried->outcome == OUTCOME_UNDONE ||
            (json_equal(next->text, before->text) &&
             (next->files == before->files || json_equal(next->files, before->files)));
+}
+
+// The history has no mark for a rollback. A rollback is forced, and has the files of an earlier
+// revision. `file put --force` has new ids.
+static bool is_rollback(const struct commit *commit, const struct revision *revision)
+{
+    const struct revision *earlier = commit->revisions;
+    while (earlier != revision && !same_files(earlier, revision))
+        earlier++;
+    return revision->force && earlier != revision;
+}
+
+bool commit_only_stores(const struct commit *commit, uint64_t from, uint64_t to)
+{
+    const struct revision *revision = history_find(commit, to);
+    while (revision && revision->number > from) {
+        const struct revision *base = history_find(commit, revision->base);
+        if (!base || same_files(base, revision) || is_rollback(commit, revision) ||
+            !(json_equal(base->text, revision->text) || // releases pack differently
+              span_equal(commit_text(commit, base->number), commit_text(commit, revision->number))))
+            return false;
+        revision = base;
+    }
+    return revision && revision->number == from && from != to;
 }
 
 bool commit_is_forced(const struct commit *commit, uint64_t revision)

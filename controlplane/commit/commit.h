@@ -47,9 +47,6 @@
 #define COMMIT_CONFIRM_MS_MAX 86400000   // of a trial
 #define COMMIT_REASON_MAX     4096       // bytes of a reason that are kept
 
-// Part of the reason that a node reports while it has a hand edit.
-#define COMMIT_EDITED "edited outside the cluster"
-
 struct commit;
 
 struct commit *commit_create(void);
@@ -84,13 +81,16 @@ uint64_t commit_trial_ms(const struct commit *commit, uint64_t revision);
 bool commit_has_node(const struct commit *commit, const char *name);
 
 // Returns true if config.propose or config.rollback with these arguments would change nothing: the
-// active revision has that text and those files, no other is being validated, and no reachable node
-// has a hand edit to undo. A trial only repeats a trial of the same length.
+// active revision has that text and those files, and no other is being validated. A trial only
+// repeats a trial of the same length.
 bool commit_is_repeat(const struct commit *commit, const json_t *arguments);
 
 // Returns true if `trial` was not confirmed in time, or if the later `revision` is a copy of what
 // was active before it.
 bool commit_undoes(const struct commit *commit, uint64_t revision, uint64_t trial);
+
+// Returns true if the revisions after `from`, up to `to`, have only stored or deleted files.
+bool commit_only_stores(const struct commit *commit, uint64_t from, uint64_t to);
 
 // Whether it may remove as much as it likes.
 bool commit_is_forced(const struct commit *commit, uint64_t revision);

@@ -88,7 +88,8 @@ struct daemon {
 // are, "files": those that have changed}, or an error, or postpones it (precompile.h). Logs what it
 // did. If a reload cannot make a change, the error's details have "needs": "upgrade" or "restart".
 // With "keep_revision", an edit that would override the running revision is
-// not applied: the result has its "changes", and that revision in "overrides".
+// not applied: the result has its "changes", and that revision in "overrides". With "keep_source",
+// see source_choose().
 void daemon_reload(void *context, const json_t *arguments, struct ipc_reply *reply);
 
 void daemon_reopen_log(const struct daemon *daemon); // the access log, after a rotation
@@ -105,8 +106,8 @@ enum error daemon_load_services(const struct config *config, char *why);
 // Of the configuration that runs: the cluster's, or where the file names none, how many there were.
 uint64_t daemon_revision(const struct daemon *daemon);
 
-// The request "source" -> {"hash"}: the SipHash, under a zero key, of the file that was loaded
-// last. It allows guessing the file's secrets, so it is not part of the status.
+// The request "source" -> {"hash", "files"}: the hash of the text that was loaded last, and a
+// survey of the files. They allow guessing secrets, so they are not part of the status.
 void daemon_tell_source(void *context, const json_t *arguments, struct ipc_reply *reply);
 
 // Writes daemon_revision() to the statistics.

@@ -212,7 +212,7 @@ static bool read_config(const struct options *options, const struct takeover *ta
                         struct source *source, struct config **config)
 {
     const bool is_rollback = takeover && takeover->config_path[0];
-    *source = source_choose(options->config_path);
+    *source = source_choose(options->config_path, false);
     // A rollback must not depend on included files, which may be why the upgrade has failed.
     rights_set_config_path(options->config_path, is_rollback || source->sources.selects_revision);
     const char *path = is_rollback ? takeover->config_path : source->path;
@@ -223,7 +223,7 @@ static bool read_config(const struct options *options, const struct takeover *ta
     config_problems_fini(&problems);
     if (error)
         return false;
-    if (is_rollback) {
+    if (is_rollback && sources_revision_file(NULL)) {
         source->sources.selects_revision = sources_is_stamped(config_source(*config));
         source->path = sources_path(&source->sources, options->config_path);
     }
@@ -445,7 +445,7 @@ static int run(struct daemon *daemon, const struct source *source, struct takeov
     char *folder = ipc_folder_make(daemon->socket_path);
     enum error error = open_server(daemon, takeover, why);
     daemon_log_warnings(source->path, daemon->config);
-    warnings_add_assembled(NULL, daemon);
+    source_warn_of_includes(daemon, NULL);
     if (error && !takeover) {
         log_error("cannot listen for weirctl", LOG_STRING("why", why),
                   LOG_STRING("remedy", "choose another path with node.socket or --socket"));
@@ -494,6 +494,7 @@ static int run(struct daemon *daemon, const struct source *source, struct takeov
         services_drain(daemon);
     else if (error && is_successor)
         services_drain_after_failure(daemon);
+    source_stop();
     services_stop(daemon);
 
 remove_folder:

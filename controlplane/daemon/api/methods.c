@@ -413,8 +413,9 @@ static void finish_repeat(void *context, const json_t *message)
 static void propose(const struct controlplane *controlplane, const char *method, json_t *arguments,
                     const struct api_request *request, struct api_answer *answer)
 {
-    if (!commit_is_repeat(controlplane->commit, arguments) ||
-        (controlplane->node && node_has_new_edit(controlplane->node))) {
+    json_auto_t *undone =
+        json_object_get(arguments, "files") ? NULL : node_status_edited(controlplane);
+    if (json_array_size(undone) > 0 || !commit_is_repeat(controlplane->commit, arguments)) {
         answer_later(answer, cluster_ask(controlplane->cluster, method, arguments, request->id,
                                          answered, request->exchange));
         return;
@@ -476,15 +477,14 @@ static void commit_revision(const struct controlplane *controlplane,
 static void list_edits(const struct controlplane *controlplane, const struct api_request *request,
                        struct api_answer *answer)
 {
-    json_auto_t *history = cluster_look(controlplane->cluster, "config.show", request->arguments);
+    json_auto_t *edited = node_status_edited(controlplane);
     json_t *own = controlplane->node && rights_sees_secrets(request->caller)
                       ? node_describe_edit(controlplane->node)
                       : NULL;
     json_t *edits = json_pack("[o*]", own);
-    JSON_FOR_EACH (node, json_object_get(json_object_get(history, "result"), "nodes")) {
-        if (strstr(get_text_or(node, "reason", ""), COMMIT_EDITED) &&
-            !(own && field_is(node, "node", controlplane->name)))
-            json_array_append_new(edits, json_pack("{s:s}", "node", get_text(node, "node")));
+    JSON_FOR_EACH (node, edited) {
+        if (!own || strcmp(json_string_value(node), controlplane->name) != 0)
+            json_array_append_new(edits, json_pack("{s:O}", "node", node));
     }
     api_answer_json(answer, json_pack("{s:o}", "edits", edits));
 }

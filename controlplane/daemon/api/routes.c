@@ -43,8 +43,7 @@ static void tell_plane(struct metrics *metrics, const struct plane_view *plane, 
                    "The running revision, or a count of reloads.", plane->revision);
     if (node)
         metrics_single(metrics, "weir_config_files_differ", STATS_GAUGE,
-                       "1 while the files differ from what runs.",
-                       node_files_differ(node, plane->heartbeat));
+                       "1 while the files differ from what runs.", node_files_differ(node));
     const json_t *faults = json_object_get(plane->heartbeat, "metrics"), *fault;
     for (size_t i = 0; (fault = json_array_get(faults, i)); i++) {
         const char *name = get_text_or(fault, "name", "");
@@ -209,7 +208,7 @@ static void get_status(void *context, const struct api_request *request, struct 
     json_object_update(dataplane, json_object_get(plane.heartbeat, "config"));
     if (plane.up && controlplane->node)
         json_object_set_new(dataplane, "files_differ",
-                            json_boolean(node_files_differ(controlplane->node, plane.heartbeat)));
+                            json_boolean(node_files_differ(controlplane->node)));
     const char *refused = controlplane->node ? node_refused_update(controlplane->node) : NULL;
     const char *files =
         rights_sees_secrets(request->caller) ? file_store_directory(controlplane->store) : NULL;

@@ -11,7 +11,7 @@ json_t *effects_of(const struct node_options *node, uint64_t runs, uint64_t revi
                    struct span text)
 {
     size_t size = 0;
-    char *file = config_load_text(sources_select(node->config), &size);
+    char *file = text.size > 0 ? config_load_text(sources_select(node->config), &size) : NULL;
     json_t *lost = file ? protections_lost(span_of(file, size), text, node->name) : NULL;
     free(file);
     json_t *files =

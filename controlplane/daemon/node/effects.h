@@ -6,7 +6,7 @@
 
 // Compares the data plane's file, which is of revision `runs`, with `text`, which is of `revision`.
 // Returns {"files": manifest_changes(), "protections_off": protections_lost()}, without an empty
-// list. The caller owns it.
+// list. The caller owns it. An empty `text` means that only the files change.
 json_t *effects_of(const struct node_options *node, uint64_t runs, uint64_t revision,
                    struct span text);
 

@@ -7,7 +7,6 @@
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/config/sources.h"
@@ -28,13 +27,6 @@
 #define PATIENCE_NS (60ull * NANOSECONDS_PER_SECOND)
 #define ALONE_NS    (5ull * NANOSECONDS_PER_SECOND) // without a leader
 
-#define EDITED_REASON \
-    "the data plane's file was " COMMIT_EDITED "; the next commit or discovery update replaces it"
-#define KEPT_EDIT_REASON "the files were " COMMIT_EDITED "; discovery pauses until the next commit"
-#define RUNS_EDIT_REASON                                                                \
-    "the data plane runs a text that was " COMMIT_EDITED "; its file is unchanged, so " \
-    "run `weirctl reload` on this node"
-
 enum error node_create(const struct node_options *options, struct node **node)
 {
     struct node *made = calloc(1, sizeof(*made));
@@ -53,6 +45,9 @@ enum error node_create(const struct node_options *options, struct node **node)
         return ERROR_SYSTEM;
     }
     made->options = *options;
+    made->mode = sources_revision_file(NULL) ? OWNERSHIP_SEPARATE
+                 : options->keeps_edits      ? OWNERSHIP_SHARED_KEEPS
+                                             : OWNERSHIP_SHARED;
     made->config.name = sources_revision_file(options->config);
     made->note.ring = made->file.ring = options->ring;
     made->self.name = options->name;
@@ -70,13 +65,8 @@ static void forget_change(struct node *node)
     ipc_client_close(node->client);
     node->client = NULL;
     node->phase = PHASE_IDLE;
-    node->survey_due_ns = 0; // the revision file may be another
-}
-
-static void close_probe(struct node *node)
-{
-    ipc_client_close(node->probe);
-    node->probe = NULL;
+    node->has_survey = false;
+    node_survey_restart(node); // its reply may be about an earlier file
 }
 
 static void answer_apply(struct node *node, struct ipc_reply *reply)
@@ -100,7 +90,6 @@ void node_destroy(struct node *node)
         answer_apply(node, &reply);
     }
     forget_change(node);
-    close_probe(node);
     node->rehearsal.skips_dry_run = true;
     render_fini(&node->render);
     json_decref(node->effects);
@@ -113,21 +102,10 @@ int node_fd(const struct node *node)
     return node->epoll_fd;
 }
 
-bool node_is_edited(const struct node *node)
-{
-    return !node->self.refused && strstr(node->reason, COMMIT_EDITED);
-}
-
-bool node_has_new_edit(const struct node *node)
-{
-    const struct sources sources = sources_of(node->options.config);
-    return sources.revision_hash && !sources.selects_revision;
-}
-
 bool node_has_written(const struct node *node, const char *text)
 {
     return node->self.runs == commit_active(node->options.commit) &&
-           sources_hash(span_of_string(text)) == node->file_hash;
+           sources_hash(span_of_string(text)) == node->self.written;
 }
 
 bool node_apply(struct node *node, const struct node_apply *apply)
@@ -228,7 +206,6 @@ static void take_over_revision(struct node *node)
     node->unnoted = true;
     node->self.since_ms = clock_monotonic_ns() / NANOSECONDS_PER_MILLISECOND;
     node->self.refused = 0;
-    node->reason[0] = '\0';
 }
 
 static void clear_members_refusal(struct node *node)
@@ -250,7 +227,12 @@ static void take_over(struct node *node)
     plane_file_step(&node->config, PLANE_FILE_ACCEPT); // before the revision is noted
     node->self.written = node->text_hash;
     node->unnoted |= node->options.keeps_edits;
-    node->is_discovery_paused = false;
+    if (!node->keeps_edit) {
+        node->has_news |= node_is_edited(node);
+        node->state = OWNERSHIP_COMMITTED;
+        node->survey.hashes.running = node->text_hash;
+        node->is_discovery_paused = false;
+    }
     node->changes++;
     conclude_apply(node, node->phase == PHASE_UPGRADING ? "upgrade" : "reload", true);
     forget_change(node);
@@ -333,13 +315,14 @@ static void fall_back_from_trial(struct node *node, uint64_t now_ns)
         return;
     node->file.system_error = 0;
     node->revision = node->self.before;
-    node->text_hash = node->file_hash = sources_hash(span_of(text, size));
+    node->text_hash = sources_hash(span_of(text, size));
     node->due_ns = now_ns + RETRY_NS; // the data plane may refuse it
     free(text);
 }
 
 static void ask_data_plane(struct node *node, uint64_t now_ns)
 {
+    json_auto_t *arguments = json_pack("{s:b}", "keep_source", node->keeps_edit);
     node->phase = PHASE_RELOADING;
     node->ends_ns = now_ns + PATIENCE_NS;
     if (node->file.system_error && !node->is_applying)
@@ -354,15 +337,14 @@ static void ask_data_plane(struct node *node, uint64_t now_ns)
                RETRY_AFTER_RESTART, now_ns);
     } else if (!node->client) {
         await_restart(node, now_ns);
-    } else if (ipc_client_ask(node->client, "reload", NULL) != ERROR_NONE) {
+    } else if (ipc_client_ask(node->client, "reload", arguments) != ERROR_NONE) {
         miss_answer(node, now_ns);
     } else {
         take_reply(node, now_ns);
     }
 }
 
-// NULL: it is away.
-static struct ipc_client *connect_data_plane(const struct node *node)
+struct ipc_client *node_connect(const struct node *node)
 {
     char why[ERRBUF_SIZE];
     struct ipc_client *client;
@@ -383,7 +365,7 @@ static void watch_restart(struct node *node, uint64_t now_ns)
         forget_change(node);
     } else if (node->apply.answered || plane_run(node) != node->staged_run) {
         node->is_applying = node->apply.answered != NULL;
-        node->client = connect_data_plane(node);
+        node->client = node_connect(node);
         ask_data_plane(node, now_ns);
     } else if (now_ns >= node->ends_ns) {
         refuse(node, "the data plane was not restarted in time: run `weirctl config apply` again",
@@ -404,41 +386,100 @@ static void continue_change(struct node *node, uint64_t now_ns)
 // Without one, there is nothing to do but to wait for it.
 static bool find_data_plane(struct node *node, uint64_t now_ns)
 {
-    node->client = connect_data_plane(node);
+    node->client = node_connect(node);
     if (!node->client)
         node->due_ns = now_ns + RETRY_NS;
     return node->client;
 }
 
-// Reads the text that the data plane would load now.
-static char *read_selected(const struct node *node, const struct sources *sources, size_t *size)
+// Writes `text`, and has the data plane load it.
+static void install(struct node *node, struct span text)
 {
-    char *text = file_read(sources_path(sources, node->options.config), size);
-    if (text)
-        *size = sources_unstamped(span_of(text, *size)).size;
-    return text;
-}
-
-static void change(struct node *node, struct span text, uint64_t files_hash)
-{
-    const struct span revision = commit_text(node->options.commit, node->revision);
-    char *stamped = sources_stamp(text, files_hash, revision);
     node->owes = false;
-    node->text_hash = node->file_hash = sources_hash(text);
     node->phase = PHASE_WRITING;
     plane_file_resolve(&node->config);
-    authorship_claim(&node->config, text, revision);
+    authorship_claim(&node->config, text, commit_text(node->options.commit, node->revision));
     node->file.system_error = plane_file_step(&node->config, PLANE_FILE_KEEP);
     if (!node->file.system_error)
-        writer_begin_config(&node->file, &node->config, span_of_string(stamped));
-    free(stamped);
+        writer_begin_config(&node->file, &node->config, text);
+}
+
+// An edit that names no stored file and no revision needs no write.
+static void carry_edit(struct node *node, uint64_t now_ns)
+{
+    size_t size = 0;
+    char *text = file_read(node->options.config, &size);
+    if (!text) {
+        refuse(node, "cannot read the data plane's edited file", RETRY_SOON, now_ns);
+        return;
+    }
+    const uint64_t hash = sources_hash(span_of(text, size));
+    text = render_edit(&node->render, node->self.runs, node->revision, text);
+    if (sources_hash(span_of_string(text)) == hash)
+        take_over(node);
+    else
+        install(node, span_of_string(text));
+    free(text);
+}
+
+// Does what ownership_decide() says for the rendered `text` of the node's `revision`.
+static void change(struct node *node, struct span text, enum ownership_event event, uint64_t now_ns)
+{
+    uint64_t stamp = 0;
+    const struct ownership ownership = node_decide(node, event, &stamp);
+    node->keeps_edit = ownership.action == OWNERSHIP_KEEP_EDIT;
+    node->text_hash = sources_hash(text);
+    json_decref(node->effects);
+    node->effects = event != OWNERSHIP_DISCOVERY &&
+                            (node->is_applying || node->rehearsal.revision != node->revision)
+                        ? effects_of(&node->options, node->self.runs, node->revision,
+                                     node->keeps_edit ? span_of(NULL, 0) : text)
+                        : NULL;
+    if (ownership.action == OWNERSHIP_WAIT && event == OWNERSHIP_DISCOVERY) {
+        log_warning("discovery update skipped, because the data plane's file was edited",
+                    LOG_STRING("remedy", "run weirctl config commit FILE"));
+        node->is_discovery_paused = true;
+        node->owes = false;
+        forget_change(node);
+    } else if (ownership.action == OWNERSHIP_WAIT) {
+        refuse(node,
+               "the data plane runs an edit that is no longer in its file: run `weirctl reload` on "
+               "this node",
+               RETRY_SOON, now_ns);
+    } else if (node->keeps_edit && node->mode != OWNERSHIP_SEPARATE) {
+        carry_edit(node, now_ns);
+    } else {
+        if (ownership.action == OWNERSHIP_REPLACE_EDIT && event == OWNERSHIP_DISCOVERY)
+            log_warning("a discovery update replaces the edit of the data plane's file",
+                        LOG_STRING("path", node->options.config));
+        char *stamped =
+            sources_stamp(text, stamp, commit_text(node->options.commit, node->revision));
+        install(node, span_of_string(stamped));
+        free(stamped);
+    }
+}
+
+// Returns false if the caller must try again. A reload may have come just before `file put`, so
+// that event needs a reply of this turn about the running text.
+static bool choose_event(struct node *node, uint64_t revision, uint64_t now_ns,
+                         enum ownership_event *event)
+{
+    const bool stores =
+        !node->is_applying && commit_only_stores(node->options.commit, node->self.runs, revision);
+    *event = stores ? OWNERSHIP_STORE : OWNERSHIP_COMMIT;
+    if (!stores || node->has_survey || node->is_plane_stuck)
+        return true;
+    node->survey.due_ns = 0;
+    return node_survey_poll(node, now_ns);
 }
 
 // `config apply` also writes the file of a data plane that is down, as it may not start with the
 // old one.
 static void activate(struct node *node, uint64_t revision, uint64_t now_ns)
 {
-    if (!find_data_plane(node, now_ns) && !node->is_applying)
+    enum ownership_event event = OWNERSHIP_COMMIT;
+    if (!choose_event(node, revision, now_ns, &event) ||
+        (!find_data_plane(node, now_ns) && !node->is_applying))
         return;
     char *text = NULL;
     size_t size = 0;
@@ -459,14 +500,10 @@ static void activate(struct node *node, uint64_t revision, uint64_t now_ns)
     }
     node->revision = revision;
     node->cause = error && !lack[0] ? REFUSAL_NOT_RENDERED : 0;
-    json_decref(node->effects);
-    node->effects = !error && (node->is_applying || node->rehearsal.revision != revision)
-                        ? effects_of(&node->options, node->self.runs, revision, span_of(text, size))
-                        : NULL;
     if (error)
         refuse(node, lack[0] ? lack : render_error_text(error), RETRY_SOON, now_ns);
     else
-        change(node, span_of(text, size), sources_of(node->options.config).files_hash);
+        change(node, span_of(text, size), event, now_ns);
     free(text);
 }
 
@@ -481,38 +518,24 @@ static void change_members(struct node *node, uint64_t now_ns)
 {
     if (!find_data_plane(node, now_ns))
         return;
-    char *text = NULL, *old = NULL;
-    size_t size = 0, old_size = 0;
+    char *text = NULL;
+    size_t size = 0;
     enum error error = render_text(&node->render, node->self.runs, now_ns, &text, &size);
-    const struct sources sources = sources_of(node->options.config);
-    if (!error)
-        old = read_selected(node, &sources, &old_size);
-    bool same = old && span_equal(span_of(old, old_size), span_of(text, size));
+    size_t old_size = 0;
+    char *old = error ? NULL : file_read(sources_select(node->options.config), &old_size);
+    const bool is_current =
+        old && !node->owes &&
+        sources_hash(span_of(old, old_size)) == sources_hash(span_of(text, size));
+    free(old);
     node->revision = node->self.runs;
-    json_object_clear(node->effects);
     node->members_ns = now_ns + RETRY_NS;
-    node->is_discovery_paused =
-        !error && !same && node->options.keeps_edits && !sources.selects_revision &&
-        (old ? sources_hash(span_of(old, old_size)) != node->self.written
-             : sources.revision_hash != 0) &&
-        !plane_file_yields(node->options.config,
-                           commit_text(node->options.commit, node->self.runs));
-    if (node->is_discovery_paused) {
-        log_warning("discovery update skipped, because the data plane's file was edited",
-                    LOG_STRING("remedy", "run weirctl config commit FILE"));
-        node->owes = false;
-        same = true;
-    }
-    if (!error && !same && strcmp(node->reason, EDITED_REASON) == 0)
-        log_warning("a discovery update replaces the edit of the data plane's file",
-                    LOG_STRING("path", node->options.config));
-    if (same && !node->owes)
+    node->is_discovery_paused = false;
+    if (is_current)
         clear_members_refusal(node); // the source is back at what runs
-    if (error || (same && !node->owes))
+    if (error || is_current)
         forget_change(node);
     else
-        change(node, span_of(text, size), sources.files_hash);
-    free(old);
+        change(node, span_of(text, size), OWNERSHIP_DISCOVERY, now_ns);
     free(text);
 }
 
@@ -522,7 +545,6 @@ static void answered(void *context, const json_t *answer)
     node->asks = false;
     if (json_object_get(answer, "error")) { // the same would be answered at once, too
         node->due_ns = clock_monotonic_ns() + RETRY_NS;
-        node->is_edit_reported = false;
         node->has_news |= node->self.refused || node->self.runs;
     }
 }
@@ -539,53 +561,29 @@ static void report(struct node *node)
     char of_members[ERRBUF_SIZE + 64];
     snprintf(of_members, sizeof(of_members), "a discovery update was refused: %s",
              node->members_refused);
-    bool is_members = !node->self.refused && node->members_refused[0];
-    node->is_edit_reported = true;
+    const char *reason = node->self.refused         ? node->reason
+                         : node->members_refused[0] ? of_members
+                                                    : node_edit_reason(node);
     node->has_news = false;
     ask(node, "config.report",
         json_pack("{s:s, s:I, s:I, s:o}", "node", node->self.name, "revision",
                   (json_int_t)node->self.runs, "refused", (json_int_t)node->self.refused, "reason",
-                  ipc_text(is_members ? of_members : node->reason)));
-}
-
-static bool has_edit(struct node *node, const struct sources *sources)
-{
-    if (node->phase == PHASE_IDLE)
-        plane_file_resolve(&node->config);
-    return sources_revision_file(NULL)
-               ? !sources->selects_revision && sources->files_hash != node->self.written
-               : authorship_is_foreign(&node->config);
-}
-
-json_t *node_describe_edit(struct node *node)
-{
-    const struct sources sources = sources_of(node->options.config);
-    size_t size = 0;
-    char *text = has_edit(node, &sources) ? config_load_text(node->options.config, &size) : NULL;
-    char *written = NULL;
-    if (text && config_is_managed(span_of(text, size)) &&
-        node->render.runs.revision == node->self.runs)
-        (void)render_text(&node->render, node->self.runs, clock_monotonic_ns(), &written, &size);
-    json_t *edit = json_pack("{s:s, s:s, s:s, s:s*}", "node", node->self.name, "file",
-                             node->options.config, "text", text, "written", written);
-    free(text);
-    free(written);
-    return edit;
+                  ipc_text(reason)));
 }
 
 static void judge(struct node *node, uint64_t revision, uint64_t now_ns)
 {
-    const struct sources sources = sources_of(node->options.config);
+    enum ownership_event event = OWNERSHIP_COMMIT;
+    if (!choose_event(node, revision, now_ns, &event))
+        return;
     node->rehearsal = (struct rehearsal){
-        .sources = sources,
         .render = &node->render,
         .node = &node->options,
         .revision = revision,
         .is_behind =
             node->is_discovery_paused || node->self.runs != commit_active(node->options.commit),
-        .ends_trial = trial_is_undone_by(&node->self, node->options.commit, revision),
-        .replaces_edit = has_edit(node, &sources),
-        .has_own_file = commit_active(node->options.commit) == 0 || node_is_edited(node)};
+        .ends_trial = trial_is_undone_by(&node->self, node->options.commit, revision)};
+    node->rehearsal.ownership = node_decide(node, event, &node->rehearsal.stamp);
     if (!rehearsal_begin(&node->rehearsal, now_ns) && LIST_EMPTY(&node->render.inbox.jobs))
         node->due_ns = now_ns + LOOK_NS; // members are being looked for
 }
@@ -597,96 +595,19 @@ static bool belongs(const void *context, const char *name)
     return strcmp(name, node->self.name) == 0 || cluster_has_member(node->options.cluster, name);
 }
 
-// A deployment tool installs the committed text on every run. That is no edit, but the data plane
-// needs the revision's number, servers and paths in it again.
-static bool is_file_edited(struct node *node, const struct sources *sources, uint64_t now_ns,
-                           bool *rewrites)
+// An edit is not undone, because it may be an emergency fix. A reinstalled text is no edit, but the
+// data plane needs the revision's number, servers and paths in it again.
+static void follow_survey(struct node *node, uint64_t now_ns)
 {
-    char *text = NULL, *found = NULL;
-    size_t size = 0, found_size = 0;
-    if (render_text(&node->render, node->self.runs, now_ns, &text, &size) == ERROR_NONE)
-        found = read_selected(node, sources, &found_size);
-    else
-        node->compared.tv_sec = 0; // try again
-    bool is_edited = found && !span_equal(span_of(found, found_size), span_of(text, size));
-    node->doubts_source = found && !is_edited;
-    if (found)
-        node->file_hash = sources_hash(span_of(text, size));
-    if (node->doubts_source) // the state of an earlier release has no record of it
-        node->config.own.previous = node->file_hash;
-    struct span revision = commit_text(node->options.commit, node->self.runs);
-    // The revision file differs only if discovery was paused.
-    bool is_source = is_edited && (sources->selects_revision ||
-                                   plane_file_yields(node->options.config, revision));
-    *rewrites = is_source && render_replaces_source(&node->render, revision);
-    free(found);
-    free(text);
-    return is_edited && !is_source;
-}
-
-static void set_edit_reason(struct node *node, const char *reason)
-{
-    if (reason[0] && !node->reason[0])
-        log_warning(reason, LOG_STRING("path", node->options.config));
-    node->is_edit_reported &= strcmp(node->reason, reason) == 0;
-    snprintf(node->reason, sizeof(node->reason), "%s", reason);
-}
-
-// Never waits: a later call takes the reply. An older data plane does not know the request.
-static void check_source(struct node *node)
-{
-    char why[ERRBUF_SIZE];
-    json_t *reply = NULL;
-    int fd = -1;
-    enum error error = ERROR_NONE;
-    if (!node->probe) {
-        if (ipc_client_open(node->options.socket, &node->probe, why, sizeof(why)) != ERROR_NONE) {
-            node->probe = NULL;
-            return;
-        }
-        error = ipc_client_ask(node->probe, "source", NULL);
-    }
-    if (!error)
-        error = ipc_client_take(node->probe, &reply, &fd);
-    if (error != ERROR_EMPTY)
-        close_probe(node);
-    if (error)
-        return;
-    const json_t *hash = json_object_get(json_object_get(reply, "result"), "hash");
-    node->doubts_source = hash && (uint64_t)json_integer_value(hash) != node->file_hash;
-    set_edit_reason(node, node->doubts_source ? RUNS_EDIT_REASON : "");
-    json_decref(reply);
-}
-
-// A hand edit is not undone, because it may be an emergency fix. It is shown in the history.
-static void check_for_edit(struct node *node, uint64_t now_ns)
-{
-    struct stat file;
-    bool rewrites = false;
-    node->compares_ns = now_ns + RETRY_NS;
     if (node->self.runs == 0 || node->self.refused || node->members_refused[0] ||
-        node->self.cut_off || privileged_stat(node->config.name, &file) != 0)
+        node->self.cut_off || !node->survey.is_complete)
         return;
-    const struct sources sources =
-        sources_revision_file(NULL) ? node_survey(node, true) : (struct sources){0};
-    if (memcmp(&file.st_ctim, &node->compared, sizeof(node->compared)) != 0 ||
-        sources.files_hash != node->compared_files) {
-        node->compared_files = sources.files_hash;
-        node->compared = file.st_ctim;
-        close_probe(node); // its reply may be about an earlier file
-        if (is_file_edited(node, &sources, now_ns, &rewrites))
-            set_edit_reason(node, node->options.keeps_edits ? KEPT_EDIT_REASON : EDITED_REASON);
-        else if (!node->doubts_source || !node_is_edited(node))
-            set_edit_reason(node, "");
-    }
-    if (rewrites) {
-        node->compared.tv_sec = 0; // the data plane may be down
+    node_update_state(node, now_ns);
+    if (node->state == OWNERSHIP_REINSTALLED
+            ? render_replaces_source(&node->render,
+                                     commit_text(node->options.commit, node->self.runs))
+            : node->is_discovery_paused && !node_is_edited(node))
         change_members(node, now_ns);
-    }
-    if (node->doubts_source)
-        check_source(node);
-    if (!node->is_edit_reported)
-        report(node);
 }
 
 // The cluster asks nothing of this node. Those of removed members would be waited for.
@@ -708,8 +629,8 @@ static void rest(struct node *node, bool others, uint64_t now_ns)
         activate(node, refused, now_ns);
     else if (lacks_members && now_ns >= node->members_ns)
         change_members(node, now_ns);
-    else if (!lacks_members && now_ns >= node->compares_ns)
-        check_for_edit(node, now_ns);
+    else if (!lacks_members && node->has_survey)
+        follow_survey(node, now_ns);
 }
 
 static void begin_change(struct node *node, struct commit_task task, bool others, uint64_t now_ns)
@@ -750,6 +671,8 @@ void node_turn(struct node *node, bool is_plane_stuck, uint64_t now_ns)
     node->rehearsal.skips_dry_run =
         (!may_wait || is_plane_stuck) && now_ns >= node->rehearsal.ends_ns;
     bool is_busy = node->phase != PHASE_IDLE && node->phase != PHASE_AWAITING_RESTART;
+    node->is_plane_stuck = is_plane_stuck;
+    node->has_survey = !is_busy && node_survey_poll(node, now_ns);
     if (is_busy || !LIST_EMPTY(&node->render.inbox.jobs) || node->asks || now_ns < node->due_ns)
         return;
     uint64_t runs = node->self.runs;

@@ -62,16 +62,15 @@ bool node_is_updating(const struct node *node);
 // Returns true while the data plane's file, or the text that it runs, is a hand edit.
 bool node_is_edited(const struct node *node);
 
-// Returns true if the files of `weirctl run` are newer than the revision. It does not lag.
-bool node_has_new_edit(const struct node *node);
+// As node_is_edited(), but reads the files, so that it does not lag.
+bool node_has_edit_now(const struct node *node);
 
 // Returns {"node", "file", "text"} if a commit would replace a person's text, or NULL. For an edit
 // of a file that this node has written, "written" is the original. It does not lag.
 json_t *node_describe_edit(struct node *node);
 
-// Returns true if the operator's files are not what the data plane's `heartbeat` says it runs. The
-// result may be some seconds old.
-bool node_files_differ(struct node *node, const json_t *heartbeat);
+// Returns true if the operator's files are not what runs. The result may be some seconds old.
+bool node_files_differ(const struct node *node);
 
 // Returns true if `text` is the file that this node has made of the active revision.
 bool node_has_written(const struct node *node, const char *text);

@@ -179,6 +179,18 @@ json_t *node_status_members(const struct controlplane *controlplane)
     return members;
 }
 
+json_t *node_status_edited(const struct controlplane *controlplane)
+{
+    json_t *names = json_array();
+    JSON_FOR_EACH_FIELD (name, report, controlplane->node_status.reports) {
+        if (strcmp(name, controlplane->name) == 0
+                ? controlplane->node && node_has_edit_now(controlplane->node)
+                : get_flag(json_object_get(report, "conditions"), "edited"))
+            json_array_append_new(names, json_string(name));
+    }
+    return names;
+}
+
 void node_status_measure(const struct controlplane *controlplane, struct metrics *metrics)
 {
     static const struct stats_family family = {

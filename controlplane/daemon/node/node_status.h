@@ -30,4 +30,7 @@ bool node_status_is_stuck(const struct controlplane *controlplane);
 // may have "revision" and "drain". The caller owns the list. It contains nothing confidential.
 json_t *node_status_members(const struct controlplane *controlplane);
 
+// Returns the names of the nodes that report an edit. The caller owns the list.
+json_t *node_status_edited(const struct controlplane *controlplane);
+
 void node_status_measure(const struct controlplane *controlplane, struct metrics *metrics);

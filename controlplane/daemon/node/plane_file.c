@@ -226,12 +226,3 @@ bool plane_file_mentions(const char *name, const char *text)
            may_contain(copy_of(&file, "before").path, text) ||
            may_contain(copy_of(&file, "confirmed").path, text);
 }
-
-bool plane_file_yields(const char *name, struct span revision)
-{
-    size_t size = 0;
-    char *text = config_load_text(name, &size);
-    bool is_same = text && span_equal(span_of(text, size), revision);
-    free(text);
-    return is_same;
-}

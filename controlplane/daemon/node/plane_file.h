@@ -55,6 +55,3 @@ char *plane_file_read_confirmed(const struct plane_file *file, size_t *size);
 
 // Returns true if the file or one of its earlier versions may contain `text`.
 bool plane_file_mentions(const char *name, const char *text);
-
-// Returns true if the file, with those that it includes, has the text of `revision`.
-bool plane_file_yields(const char *name, struct span revision);

@@ -40,6 +40,12 @@ static struct span running_text(const struct rehearsal *rehearsal)
     return span_of_string(rehearsal->runs ? rehearsal->runs : "");
 }
 
+static bool keeps_edit(const struct rehearsal *rehearsal)
+{
+    const enum ownership_action action = rehearsal->ownership.action;
+    return action == OWNERSHIP_KEEP_EDIT || action == OWNERSHIP_WAIT;
+}
+
 // Appends a problem, as the data plane reports one, to the warnings.
 static void warn(struct rehearsal *rehearsal, const json_t *problem)
 {
@@ -156,7 +162,7 @@ static bool refuse_file(struct rehearsal *rehearsal, const char *path, int error
 static bool write_draft(struct rehearsal *rehearsal, const char *path, bool is_dry_run)
 {
     error_buffer refusal = "";
-    char *text = sources_stamp(span_of_string(rehearsal->rendered), rehearsal->sources.files_hash,
+    char *text = sources_stamp(span_of_string(rehearsal->rendered), rehearsal->stamp,
                                text_of(rehearsal->proposed));
     int fd = plane_file_write(path, span_of_string(text), is_dry_run, refusal);
     free(text);
@@ -310,7 +316,7 @@ static bool check_dry_run(struct rehearsal *rehearsal)
 {
     char why[COMMIT_REASON_MAX];
     struct ipc_client *client = NULL;
-    if (rehearsal->has_own_file)
+    if (rehearsal->ownership.state != OWNERSHIP_COMMITTED && !keeps_edit(rehearsal))
         warn_of_own_file(rehearsal);
     json_auto_t *arguments = json_pack("{s:b}", "force", is_forced(rehearsal));
     json_auto_t *reply = NULL;
@@ -346,10 +352,9 @@ static void run(struct helper_job *job)
     struct rehearsal *rehearsal = (struct rehearsal *)job;
     struct plane_file file = {.name = sources_revision_file(rehearsal->node->config)};
     plane_file_resolve(&file);
-    rehearsal->runs =
-        config_load_text(sources_path(&rehearsal->sources, rehearsal->node->config), &(size_t){0});
+    rehearsal->runs = config_load_text(sources_select(rehearsal->node->config), &(size_t){0});
     rehearsal->accepts = check(rehearsal, &file);
-    if (rehearsal->accepts && rehearsal->replaces_edit)
+    if (rehearsal->accepts && rehearsal->ownership.action == OWNERSHIP_REPLACE_EDIT)
         warn_of_edit(rehearsal);
     plane_file_step(&file, PLANE_FILE_END_DRY_RUN);
 }
@@ -377,7 +382,8 @@ bool rehearsal_begin(struct rehearsal *rehearsal, uint64_t now_ns)
     rehearsal->proposed = render_source(render, revision);
     rehearsal->active = render_source(render, commit_active(render->commit));
     rehearsal->keeps_text = span_equal(text_of(rehearsal->proposed), text_of(rehearsal->active));
-    rehearsal->force = commit_is_forced(render->commit, revision);
+    // What the revision lacks of an edit that stays is no removal.
+    rehearsal->force = commit_is_forced(render->commit, revision) || keeps_edit(rehearsal);
     rehearsal->lacks_files = file_store_check(render->store, manifest_of(render->commit, revision),
                                               rehearsal->why) != ERROR_NONE;
     rehearsal->ends_ns = now_ns + DRY_RUN_NS;

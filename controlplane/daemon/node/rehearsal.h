@@ -13,11 +13,10 @@ struct rehearsal {
     struct render *render; // borrowed, as the next
     const struct node_options *node;
     uint64_t revision;
-    struct sources sources;
-    bool is_behind;     // the data plane runs an earlier revision than the active one
-    bool has_own_file;  // the cluster has no revision yet, or the file was edited
-    bool replaces_edit; // a person has written the current text
-    bool ends_trial;    // it goes back to the confirmed file, which needs no disk space
+    struct ownership ownership; // see node_decide(), as for the next
+    uint64_t stamp;
+    bool is_behind;  // the data plane runs an earlier revision than the active one
+    bool ends_trial; // it goes back to the confirmed file, which needs no disk space
 
     uint64_t ends_ns;          // of the dry run, if the cluster cannot wait longer
     atomic_bool skips_dry_run; // ends the wait for the data plane; writer: the loop

@@ -1,5 +1,7 @@
 #include "controlplane/daemon/node/render.h"
 
+#include <ctype.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
@@ -138,6 +140,25 @@ enum error render_text(struct render *render, uint64_t revision, uint64_t now_ns
     return *text ? ERROR_NONE : ERROR_INVALID;
 }
 
+char *render_edit(const struct render *render, uint64_t from, uint64_t to, char *edit)
+{
+    JSON_FOR_EACH_FIELD (name, entry, manifest_of(render->commit, to)) {
+        const char *before =
+            get_text(json_object_get(manifest_of(render->commit, from), name), "id");
+        for (char *id = edit; before && (id = strstr(id, before)); id++)
+            memcpy(id, get_text(entry, "id"), MANIFEST_ID_DIGITS);
+    }
+    char key[32], *text = NULL;
+    const int size = snprintf(key, sizeof(key), "revision: %" PRIu64, from);
+    const char *at = config_is_managed(span_of_string(edit)) ? strstr(edit, key) : NULL;
+    if (!at || isdigit((unsigned char)at[size]))
+        return edit;
+    CHECK(asprintf(&text, "%.*srevision: %" PRIu64 "%s", (int)(at - edit), edit, to, at + size) >
+          0);
+    free(edit);
+    return text;
+}
+
 const char *render_error_text(enum error error)
 {
     return error == ERROR_NOT_FOUND ? "the revision's text is no longer in the history"
@@ -172,7 +193,7 @@ bool render_runs(struct render *render, uint64_t revision, const char *path)
         parse(&render->job);
         adopt(render, &render->runs);
         if (render->runs.config)
-            remember(render, sources_of(path).revision_hash ? sources_revision_file(path) : path);
+            remember(render, sources_of(path).hashes.revision ? sources_revision_file(path) : path);
     }
     return render->runs.config &&
            render->runs.changes != discovery_counts(render->discovery).changes;

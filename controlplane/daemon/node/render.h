@@ -50,6 +50,10 @@ enum error render_text(struct render *render, uint64_t revision, uint64_t now_ns
                        size_t *size);
 const char *render_error_text(enum error error);
 
+// Gives an edit of revision `from` the number and the stored files of revision `to`. Takes `edit`,
+// and returns a text for free().
+char *render_edit(const struct render *render, uint64_t from, uint64_t to, char *edit);
+
 // Says what the data plane runs, by the file at `path`, which also tells what was found before.
 // True: other members than in its last text are found by now.
 bool render_runs(struct render *render, uint64_t revision, const char *path);

@@ -26,11 +26,6 @@ uint64_t daemon_revision(const struct daemon *daemon)
     return daemon->config->revision > 0 ? daemon->config->revision : 1 + daemon->changes;
 }
 
-void daemon_tell_source(void *context, const json_t *arguments, struct ipc_reply *reply)
-{
-    reply->result = json_pack("{s:I}", "hash", (json_int_t)source_running_hash());
-}
-
 void daemon_tell_revision(const struct daemon *daemon)
 {
     uint64_t revision = daemon_revision(daemon);
@@ -289,16 +284,35 @@ static bool tell_override(const struct daemon *daemon, const struct source *sour
     return reply->result;
 }
 
-static void reload(struct daemon *daemon, bool keeps_revision, struct ipc_reply *reply)
+// Returns NULL after refusing the request.
+static struct config *read_source(struct daemon *daemon, const struct source *source,
+                                  struct ipc_reply *reply)
 {
-    struct source source = source_choose(daemon->config_path);
-    if (!prepare_monitor(source.sources.selects_revision ? SOURCES_REVISION : SOURCES_MAIN, reply))
-        return;
-    struct config *config = take_rehearsed(daemon, source.path);
-    if (!config && !(config = read_file(daemon, source.path, daemon_review, reply)))
+    const enum sources_request file =
+        source->sources.selects_revision ? SOURCES_REVISION : SOURCES_MAIN;
+    if (!prepare_monitor(source->is_running_text ? SOURCES_RUNNING : file, reply))
+        return NULL;
+    struct config *config = take_rehearsed(daemon, source->path);
+    if (!source->is_running_text)
+        return config ? config : read_file(daemon, source->path, daemon_review, reply);
+    config_destroy(config);
+    config = NULL;
+    struct config_problems problems;
+    if (config_read_assembled(config_source(daemon->config), daemon->node, daemon_review, &config,
+                              &problems) != ERROR_NONE)
+        report_problems(source->path, &problems, reply);
+    config_problems_fini(&problems);
+    return config;
+}
+
+static void reload(struct daemon *daemon, const json_t *arguments, struct ipc_reply *reply)
+{
+    struct source source = source_choose(daemon->config_path, get_flag(arguments, "keep_source"));
+    struct config *config = read_source(daemon, &source, reply);
+    if (!config)
         return;
     config = source_complete(&source, config, daemon->node);
-    if (keeps_revision && tell_override(daemon, &source, config, reply)) {
+    if (get_flag(arguments, "keep_revision") && tell_override(daemon, &source, config, reply)) {
         config_destroy(config);
         return;
     }
@@ -363,7 +377,7 @@ void daemon_reload(void *context, const json_t *arguments, struct ipc_reply *rep
     const uint64_t previous_hash = source_running_hash();
     reply->postponed = daemon->precompile.running || upgrade_is_active(daemon);
     if (!reply->postponed)
-        reload(daemon, get_flag(arguments, "keep_revision"), reply);
+        reload(daemon, arguments, reply);
     if (reply->postponed || json_object_get(reply->result, "overrides"))
         return;
     daemon->has_failed_reload = reply->code != NULL;
@@ -373,11 +387,14 @@ void daemon_reload(void *context, const json_t *arguments, struct ipc_reply *rep
         return;
     }
     drains_reapply(daemon);
-    if (json_array_size(json_object_get(reply->result, "changes")) == 0)
-        warnings_add_assembled(reply->result, daemon);
+    const bool is_same = previous_hash == source_running_hash();
+    // The rest is applied, and a control plane would take an error for a refusal.
+    daemon->has_failed_reload = is_same && source_warn_of_includes(daemon, reply->result);
+    daemon->reloads_refused += daemon->has_failed_reload;
     if (is_managed)
-        json_object_update_new(reply->result, json_pack("{s:b, s:b}", "managed", true, "same_text",
-                                                        previous_hash == source_running_hash()));
+        json_object_update_new(reply->result,
+                               json_pack("{s:b, s:b, s:b}", "managed", true, "same_text", is_same,
+                                         "skipped_edit", daemon->has_failed_reload));
 }
 
 static enum error rehearse_planes(const struct daemon *daemon, const struct config *config,

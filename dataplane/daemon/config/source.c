@@ -10,11 +10,12 @@
 #include "base/os/file.h"
 #include "dataplane/daemon/config/warnings.h"
 
-#define COMPARISON_NS (2 * NANOSECONDS_PER_SECOND)
+#define COMPARISON_S 2
 
 static struct source running;
 
-// Reads the operator's files for the status, on a thread, because a mount may hang.
+// Reads the operator's files for the status and the control plane, on a thread, because a mount may
+// hang.
 static struct {
     enum {
         COMPARISON_IDLE,
@@ -25,20 +26,24 @@ static struct {
     pthread_t thread;
     uint64_t ends_ns;
     struct config_assembly files;
-    bool assembles;
-    bool is_outdated; // by a reload
-    uint64_t hash;    // writer: the thread
+    bool is_outdated;               // by a reload
+    struct ownership_hashes hashes; // writer: the thread
 } comparison;
 
-struct source source_choose(const char *main_path)
+struct source source_choose(const char *main_path, bool keeps_source)
 {
-    const struct sources sources = sources_of(main_path);
-    return (struct source){.sources = sources, .path = sources_path(&sources, main_path)};
+    struct source source = {.sources = sources_of(main_path)};
+    if (keeps_source && sources_revision_file(NULL)) {
+        source.sources.selects_revision = running.sources.selects_revision;
+        source.is_running_text = !running.sources.selects_revision;
+    }
+    source.path = sources_path(&source.sources, main_path);
+    return source;
 }
 
 static bool replaces_revision(const struct source *source)
 {
-    return source->sources.revision_hash && !source->sources.selects_revision;
+    return source->sources.hashes.revision && !source->sources.selects_revision;
 }
 
 static bool has_found(const struct config *config)
@@ -53,8 +58,7 @@ static bool has_found(const struct config *config)
 
 struct config *source_complete(struct source *source, struct config *config, const char *node)
 {
-    source->hash = sources_hash(config_source(config));
-    source->was_assembled = config->revision == 0 && config_is_assembled(config_source(config));
+    source->hash = source->is_running_text ? running.hash : sources_hash(config_source(config));
     source->pauses_discovery =
         replaces_revision(source) && (config_has_discover(config) || has_found(config));
     if (!source->pauses_discovery)
@@ -83,7 +87,7 @@ struct config *source_complete(struct source *source, struct config *config, con
 void source_explain_failure(const struct source *source)
 {
     if (source->sources.selects_revision &&
-        source->sources.files_hash != source->sources.revision_hash)
+        source->sources.hashes.files != source->sources.hashes.revision)
         log_error("the last commit does not start", LOG_STRING("file", source->path),
                   LOG_STRING("remedy",
                              "to run your own files, remove this one; the history keeps its text"));
@@ -113,7 +117,7 @@ static void warn_of_override(const char *path, const struct source *source, json
                       ? "the edited files replace the last commit, and discovery pauses"
                       : "the edited files replace the last commit";
         remedy = "name this file in weirctl config commit, or go back with weirctl config rollback";
-    } else if (sources->selects_revision && sources->files_hash != sources->revision_hash) {
+    } else if (sources->selects_revision && sources->hashes.files != sources->hashes.revision) {
         message = "the last commit stays: it differs from the files, and is newer";
     }
     if (message && (!result || !sources->selects_revision)) // not for each discovery update
@@ -126,7 +130,7 @@ void source_adopt(const struct daemon *daemon, const struct source *source, json
 {
     const struct sources *sources = &source->sources;
     warn_of_override(daemon->config_path, source, result);
-    if (sources->revision_hash)
+    if (sources->hashes.revision)
         sources_record(sources->selects_revision);
     running = *source;
     comparison.is_outdated = true;
@@ -134,6 +138,26 @@ void source_adopt(const struct daemon *daemon, const struct source *source, json
     if (source_revision(daemon) > 0)
         json_object_set_new(result, "committed_revision",
                             json_integer((json_int_t)source_revision(daemon)));
+}
+
+bool source_warn_of_includes(const struct daemon *daemon, json_t *result)
+{
+    static const char remedy[] =
+        "to apply changes of those, commit your main file, or its copy FILE" CONFIG_SOURCE_SUFFIX;
+    const struct span text = config_source(daemon->config);
+    if (daemon->config->revision == 0 || sources_revision_file(NULL) ||
+        !(config_is_assembled(text) || sources_is_stamped(text)))
+        return false;
+    const struct sources sources =
+        sources_survey(&(struct config_assembly){.path = daemon->config_path}, true);
+    const bool skips = ownership_decide(OWNERSHIP_SHARED, &sources.hashes, OWNERSHIP_LOAD).action ==
+                       OWNERSHIP_SKIP_EDIT;
+    const char *message =
+        skips ? "your files have changed since the last commit, but no included file is read"
+              : "a commit has written this file, so no included file is read";
+    log_warning(message, LOG_STRING("file", daemon->config_path), LOG_STRING("remedy", remedy));
+    warnings_add_text(result, daemon->config_path, message, remedy);
+    return skips;
 }
 
 uint64_t source_revision(const struct daemon *daemon)
@@ -154,12 +178,7 @@ bool source_pauses_discovery(void)
 // Returns the hash that the operator's files have if they are what runs.
 static uint64_t expected_hash(void)
 {
-    return running.sources.selects_revision ? running.sources.revision_hash : running.hash;
-}
-
-static bool assembles(void)
-{
-    return sources_revision_file(NULL) || running.was_assembled;
+    return running.sources.selects_revision ? running.sources.hashes.revision : running.hash;
 }
 
 static json_t *describe(const struct daemon *daemon)
@@ -171,7 +190,7 @@ static json_t *describe(const struct daemon *daemon)
 static void *hash_files(void *unused)
 {
     pthread_setname_np(pthread_self(), "weir-compare");
-    comparison.hash = sources_survey(&comparison.files, comparison.assembles).files_hash;
+    comparison.hashes = sources_survey(&comparison.files, false).hashes;
     return NULL;
 }
 
@@ -181,9 +200,8 @@ bool source_compare(const struct daemon *daemon)
         return false;
     if (comparison.state == COMPARISON_IDLE) {
         comparison.files.path = daemon->config_path;
-        comparison.assembles = assembles();
         comparison.is_outdated = false;
-        comparison.ends_ns = clock_monotonic_ns() + COMPARISON_NS;
+        comparison.ends_ns = clock_monotonic_ns() + (COMPARISON_S * NANOSECONDS_PER_SECOND);
         if (pthread_create(&comparison.thread, NULL, hash_files, NULL) == 0)
             comparison.state = COMPARISON_RUNNING;
     }
@@ -208,10 +226,31 @@ void source_turn(const struct daemon *daemon, uint64_t now_ns)
         comparison.state = COMPARISON_IDLE;
 }
 
+void source_stop(void)
+{
+    const struct timespec ends = {.tv_sec = time(NULL) + COMPARISON_S};
+    if (source_is_comparing())
+        pthread_timedjoin_np(comparison.thread, NULL, &ends);
+}
+
+void daemon_tell_source(void *context, const json_t *arguments, struct ipc_reply *reply)
+{
+    reply->postponed = source_compare(context);
+    if (reply->postponed)
+        return;
+    const struct ownership_hashes *hashes = &comparison.hashes;
+    json_t *files =
+        comparison.state != COMPARISON_DONE
+            ? NULL
+            : json_pack("{s:I, s:I, s:I}", "hash", (json_int_t)hashes->files, "revision",
+                        (json_int_t)hashes->revision, "overridden", (json_int_t)hashes->overridden);
+    reply->result = json_pack("{s:I, s:o?}", "hash", (json_int_t)running.hash, "files", files);
+}
+
 void source_add_to_status(const struct daemon *daemon, json_t *status)
 {
     json_t *differ = comparison.state == COMPARISON_DONE
-                         ? json_boolean(comparison.hash != expected_hash())
+                         ? json_boolean(comparison.hashes.files != expected_hash())
                          : NULL;
     json_object_update_new(status, describe(daemon));
     json_object_update_new(
@@ -220,7 +259,7 @@ void source_add_to_status(const struct daemon *daemon, json_t *status)
 
 void source_add_to_heartbeat(const struct daemon *daemon, json_t *heartbeat)
 {
-    json_object_update_new(heartbeat, json_pack("{s:o, s:{s:I, s:b}}", "config", describe(daemon),
-                                                "files", "hash", (json_int_t)expected_hash(),
-                                                "assembled", assembles()));
+    json_object_update_new(heartbeat,
+                           json_pack("{s:o, s:{s:I, s:b}}", "config", describe(daemon), "files",
+                                     "hash", (json_int_t)expected_hash(), "assembled", true));
 }

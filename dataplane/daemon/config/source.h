@@ -9,10 +9,11 @@ struct source {
     const char *path;       // borrowed
     uint64_t hash;          // of the text that was read
     bool pauses_discovery;
-    bool was_assembled;
+    bool is_running_text; // the text is not read from `path`, which may have changed
 };
 
-struct source source_choose(const char *main_path);
+// With `keeps_source`, a node with two sources stays with the one that runs.
+struct source source_choose(const char *main_path, bool keeps_source);
 
 // Takes the configuration that was read from `source`, and returns the one to run. Files that
 // replace a revision keep the servers that it has discovered.
@@ -24,6 +25,10 @@ void source_explain_failure(const struct source *source);
 // Records that `source` runs, and warns if it overrides the other one. `result` may be NULL.
 void source_adopt(const struct daemon *daemon, const struct source *source, json_t *result);
 
+// Warns if a commit has replaced the main file's includes with their contents. Returns true if they
+// have an edit since then.
+bool source_warn_of_includes(const struct daemon *daemon, json_t *result);
+
 // Returns the committed revision that runs, or 0.
 uint64_t source_revision(const struct daemon *daemon);
 uint64_t source_running_hash(void);
@@ -34,8 +39,11 @@ bool source_compare(const struct daemon *daemon);
 bool source_is_comparing(void);
 // Resumes those requests when the comparison has ended, or is late.
 void source_turn(const struct daemon *daemon, uint64_t now_ns);
+// Waits briefly for a comparison, so that the process does not exit under its thread.
+void source_stop(void);
 
 // `files_differ` is null, except for a request that has waited for a comparison to end.
 void source_add_to_status(const struct daemon *daemon, json_t *status);
-// Reads no file, so that a hung mount cannot stall the main thread. The control plane compares.
+// Reads no file, so that a hung mount cannot stall the main thread. A control plane of 0.5.0
+// compares the files with this hash.
 void source_add_to_heartbeat(const struct daemon *daemon, json_t *heartbeat);

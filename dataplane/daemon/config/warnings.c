@@ -147,15 +147,3 @@ void warnings_add_loaded(json_t *result, const struct daemon *daemon, const stru
         filter_services_report(daemon->streams, daemon->precompile.prepared,
                                &(struct service_report){result, file, true, add_reported});
 }
-
-void warnings_add_assembled(json_t *result, const struct daemon *daemon)
-{
-    static const char message[] = "a commit has written this file, so no included file is read";
-    static const char remedy[] =
-        "to apply changes of those, commit your main file, or its copy FILE" CONFIG_SOURCE_SUFFIX;
-    const struct span text = config_source(daemon->config);
-    if (daemon->config->revision == 0 || !config_is_assembled(text) || sources_revision_file(NULL))
-        return;
-    log_warning(message, LOG_STRING("file", daemon->config_path), LOG_STRING("remedy", remedy));
-    add_text(result, daemon->config_path, message, "", remedy);
-}

@@ -21,9 +21,6 @@ void warnings_add_running(json_t *result, const struct daemon *daemon,
 // Adds the warnings about the files that a dry run has loaded for `config`.
 void warnings_add_loaded(json_t *result, const struct daemon *daemon, const struct config *config);
 
-// Warns, also in the log, if a commit has replaced the file's includes with their contents.
-void warnings_add_assembled(json_t *result, const struct daemon *daemon);
-
 // Adds the shares of the clients that a change moves. `result` may be NULL.
 void warnings_add_moves(json_t *result, const char *file, const struct config *from,
                         const struct config *to, bool logs);

@@ -9,11 +9,13 @@ import signal
 import harness
 from installed import machine
 from lab import run, wait_until
-from operations import OperationsTest
+from operations import OperationsTest, site_of, start_cluster
 from streams import PLAIN
 
 SEED = int(os.environ.get("WEIR_SEED", "1"))
 HEAD = f"stream: {{cores: [0], connections: 100}}\nlisteners: [{{address: {PLAIN}}}]\n"
+BANS = "bans: {block-lists: [store://list]}\n"
+STARTER = pathlib.Path(__file__).parents[3] / "configs/starter.yaml"
 
 
 def site(body, more=""):
@@ -135,6 +137,75 @@ class Packaged(OperationsTest):
             self.assertEqual(warns, "undoes at routes.a.respond.status\n"
                              in self.a.ctl("config", "compare").stderr)
 
+    def served(self, client="127.0.0.1"):
+        return self.machine.run("curl", "-sm", "20", "--interface", client,
+                                f"http://127.0.0.1:{PLAIN}", check=False).stdout
+
+    def block(self, client, *more, check=True):
+        return self.a.ctl("file", "put", "list=-", *more, text=client, check=check)
+
+    def edit(self, old, new):
+        self.main.write_text(self.main.read_text().replace(f"body: {old}", f"body: {new}"))
+
+    def test_stored_files_keep_a_reloaded_edit(self):
+        self.block("127.0.0.2")
+        self.commit(HEAD + BANS + site("one"))
+        self.edit("one", "edit")
+        self.a.ctl("reload")
+        for client, more in ("127.0.0.3", []), ("127.0.0.4", ["--force"]):
+            self.assertNotIn("warning", self.block(client, *more).stderr)
+            self.assertEqual(["edit", ""], [self.served("127.0.0.2"), self.served(client)])
+        self.a.ctl("file", "put", "other=-")
+        self.a.ctl("file", "delete", "other")
+        self.a.plane.stop()
+        self.a.start_plane()
+        self.assertEqual(["edit", ""], [self.served(), self.served("127.0.0.4")])
+        self.assertEqual(5, self.a.ask("show", "status")["committed_revision"])
+        wait_until(lambda: self.a.ask("cluster")["members"][0]["state"] == "edited", 20, "edited")
+        self.assertIn("undoes at routes.a.respond.body",
+                      self.a.ctl("config", "rollback", "2").stderr)
+        self.assertEqual(["one", ""], [self.served(), self.served("127.0.0.3")])
+        self.assertIn("body: edit", self.copies()[-1])
+
+    def test_stored_files_load_no_edit(self):
+        self.block("127.0.0.2")
+        self.commit(HEAD + BANS + site("one"))
+        self.edit("one", "draft")
+        self.assertIn("overrides what was written", self.block("127.0.0.3").stderr)
+        self.assertEqual("one", self.served())
+        self.edit("one", "edit")
+        self.a.ctl("reload")
+        self.edit("edit", "draft")
+        done = self.block("127.0.0.4", check=False)
+        self.assertEqual(6, done.returncode)
+        self.assertIn("run `weirctl reload`", done.stderr)
+        self.assertEqual("edit", self.served("127.0.0.4"))
+        self.a.ctl("reload")
+        wait_until(lambda: self.served("127.0.0.4") == "", 20, "the list")
+        self.assertEqual("draft", self.served())
+
+    def test_a_reload_that_skips_an_edit_loads_the_lists_and_fails(self):
+        included, blocked = self.main.with_name("site.yaml"), self.main.with_name("blocked")
+        included.write_text(site("one"))
+        blocked.write_text("127.0.0.2")
+        self.main.write_text(HEAD + f"bans: {{block-lists: [{blocked}]}}\ninclude: site.yaml")
+        self.a.ctl("config", "commit", self.main)
+        self.a.ctl("reload")
+        self.a.ctl("config", "set", "routes.a.respond.body", "set")
+        self.a.ctl("config", "commit")
+        self.a.ctl("reload")  # the files differ from the revision, but have no edit
+        included.write_text(site("two"))
+        self.block("unused")  # neither this nor a restart hides the edit
+        self.a.plane.stop()
+        self.a.start_plane()
+        blocked.write_text("127.0.0.3")
+        self.assert_fails(self.a, 1, "weirctl config commit FILE.source", "reload")
+        self.assertEqual(["set", ""], [self.served("127.0.0.2"), self.served("127.0.0.3")])
+        self.assertTrue(self.a.ask("show", "status")["last_reload_failed"])
+        self.a.ctl("config", "commit", f"{self.main}.source")
+        self.a.ctl("reload")
+        self.assertEqual("two", self.served())
+
     def test_recovery_leaves_an_edit_alone(self):
         servers = self.main.with_name("servers")
         servers.write_text("127.0.0.1:9001\n")
@@ -178,6 +249,39 @@ class Packaged(OperationsTest):
             self.assertFalse(a.ask("show", "status")["files_differ"])
             kept = self.main.read_text() + "".join(self.copies())
             self.assertEqual([], [mark for mark in marks if mark not in kept])
+
+
+class Cluster(OperationsTest):
+    def test_a_commit_through_another_node_knows_of_an_edit(self):
+        a, b = self.a, self.b
+        config = site_of([a, b], {"name": "all", "respond": {"status": 200, "body": "one"}})
+        start_cluster([a, b], config)
+        for outcome in "active", "unchanged":
+            self.assertIn(outcome, a.ctl("config", "commit", "-", text=json.dumps(config)).stdout)
+        file = pathlib.Path(b.file)
+        file.write_text(file.read_text().replace('"one"', '"edit"'))
+        b.ctl("reload")
+        wait_until(lambda: a.ask("cluster")["members"][1]["state"] == "edited", 20, "the edit")
+        self.assertNotIn("warning", a.ctl("file", "put", "list=-").stderr)
+        self.assertIn('"edit"', file.read_text())
+        self.assertIn("node b has an edit",
+                      a.ctl("config", "commit", "-", text=json.dumps(config)).stderr)
+        self.assertIn('"one"', file.read_text())
+
+
+class Installed(harness.LabTest):
+    def test_only_the_untouched_starter_file_is_no_edit(self):
+        terminal = machine(self, "lb1", self.lab.namespace("here"))
+        units = "weir-dataplane weir-controlplane"
+        for more in "", f"listeners: [{{address: {PLAIN}}}]\n" + site("mine"):
+            terminal.expect(f"{{ cat {STARTER}; echo '{more}'; }} >/etc/weir/dataplane.yaml && "
+                            f"rm -rf /var/lib/weir/* && systemctl start {units}")
+            terminal.expect("weirctl config history | grep ^lb1")
+            text = STARTER.read_text() + f"listeners: [{{address: {PLAIN}}}]\n" + site("one")
+            said = terminal.type(f"weirctl config commit --force - <<<'{text}'")[1]
+            self.assertIn("revision 1 is active", said)
+            self.assertEqual([bool(more)] * 2, ["has an edit" in said, "overrides" in said], said)
+            terminal.expect(f"systemctl stop {units}")
 
 
 class Run(harness.LabTest):
@@ -269,6 +373,12 @@ class Run(harness.LabTest):
         index = number % len(self.revisions)
         self.committed(f"rollback {index + 1}", self.revisions[index])
 
+    def store(self, number):
+        self.ctl(f"file put unused=- <<<{number}")
+        self.revisions.append(self.revisions[-1])
+        self.revision = len(self.revisions) if self.revision else 0
+        self.has_failed = False
+
     def discover(self, number):
         self.port = 9000 + number
         self.expect(f"echo 127.0.0.1:{self.port} >>../servers")
@@ -296,8 +406,8 @@ class Run(harness.LabTest):
         self.assertEqual(self.revision == 0, status["source"] == "/run/site/a.yaml")
         for key, value in wanted.items():
             self.expect(f"curl -s 127.0.0.1:9600/metrics | grep -x 'weir_config_{key} {value:d}'")
-        page = json.loads(self.expect("curl -s 127.0.0.1:9600/v1/status"))["dataplane"]
-        self.assertEqual(wanted, {key: page[key] for key in wanted})
+        wait_until(lambda: wanted.items() <= json.loads(
+            self.expect("curl -s 127.0.0.1:9600/v1/status"))["dataplane"].items(), 20, "the page")
         self.expect(f"find . -type f | sort | xargs cat | "
                     f"cmp - <(printf '{self.MAIN}{site(self.files)}')")
         self.expect("! setpriv --reuid=weir --regid=nogroup --clear-groups "
@@ -329,6 +439,30 @@ class Run(harness.LabTest):
         write("two", "other")
         self.assertIn("config commit", self.ctl("reload", 1))
 
+    def test_stored_files_neither_undo_an_edit_nor_load_one(self):
+        def block(number, body):
+            self.assertNotIn("warning", self.ctl(f"file put list=- <<<127.0.0.{number}"))
+            self.expect(f"! curl -s --interface 127.0.0.{number} 127.0.0.1:{PLAIN}")
+            self.expect(f"test $(curl -sS 127.0.0.1:{PLAIN}) = {body}")
+
+        self.ctl("file put list=- <<<192.0.2.1")
+        self.write(site("one") + BANS)
+        self.ctl("config commit a.yaml")
+        self.write(site("edit") + BANS)
+        block(2, "one")
+        self.ctl("reload")
+        block(3, "edit")
+        self.write("routes: [")
+        block(4, "edit")
+        self.ctl("reload", 1)
+        self.assertIn("9001", self.ctl("show servers"))
+        self.write(site("edit") + BANS)
+        self.assertFalse(json.loads(self.ctl("show status --json"))["files_differ"])
+        self.kill(0)
+        block(5, "edit")
+        self.ctl("config rollback 4")
+        block(6, "one")
+
     def test_paused_discovery_is_shown_and_a_commit_resumes_it(self):
         self.edit(2)
         self.reload(2)
@@ -342,7 +476,7 @@ class Run(harness.LabTest):
 
     def test_the_files_stay_and_the_status_is_true(self):
         steps = [self.edit, self.edit, self.reload, self.edit_and_undo, self.mistype, self.commit,
-                 self.set_value, self.rollback, self.discover, self.upgrade, self.kill]
+                 self.set_value, self.rollback, self.store, self.discover, self.upgrade, self.kill]
         always = [self.set_value, self.reload, self.kill, self.edit_and_undo, self.kill]
         for number, step in (*enumerate(always, 100), *shuffled(steps, 3)):
             print(number, step.__name__)

@@ -305,6 +305,7 @@ enum cli_exit proposal_submit(const struct options *options, struct client *clie
     if (comment)
         json_object_set_new(arguments, "comment", ipc_text(comment));
     bool has_edits =
+        strcmp(method, "file.commit") != 0 &&
         effects_warn_of_edits(client, span_of_string(get_text_or(arguments, "text", "")),
                               get_integer(arguments, "revision"));
     if (has_edits && json_object_get(arguments, "confirm_within_ms"))

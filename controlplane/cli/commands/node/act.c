@@ -50,6 +50,9 @@ static enum cli_exit act_reload(const struct invocation *invocation)
               "the next commit or discovery update replaces it.\n"
               "  to keep it, make it with: weirctl config edit; weirctl config commit\n",
               stderr);
+    if (get_flag(answer, "skipped_edit"))
+        result = CLI_FAIL(CLI_REFUSED, "certificates and lists are reloaded, but your edit is not\n"
+                                       "  apply it with weirctl config commit FILE.source\n");
     json_decref(answer);
     return result;
 }

@@ -46,6 +46,37 @@ static void an_unconfirmed_revision_takes_its_files_along(void **state)
     commit_destroy(commit);
 }
 
+static void only_a_change_of_files_is_a_store(void **state)
+{
+    static const struct {
+        const char *text;
+        uint32_t version, count; // of the files
+        bool force, stores;
+    } steps[] = {
+        {"t", 1, 0, false, false}, // the first commit
+        {"t", 1, 1, false, true},  // file put
+        {"t", 2, 1, true, true},   // file put --force
+        {"t", 2, 0, false, true},  // file delete, back to the files of the first commit
+        {"t", 1, 1, true, false},  // a rollback
+        {"t", 1, 1, false, false}, // the same text again, to undo an edit
+        {"u", 3, 1, false, false},
+    };
+    struct commit *commit = commit_create();
+    for (int i = 0; i < (int)COUNT_OF(steps); i++) {
+        told(commit, 1, "config.propose",
+             json_pack("{s:i, s:s, s:s, s:o, s:b}", "base", i, "text", steps[i].text, "author",
+                       "ann", "files", manifest(steps[i].version, steps[i].count, 1), "force",
+                       steps[i].force));
+        assert_int_equal(commit_only_stores(commit, (uint64_t)i, (uint64_t)i + 1), steps[i].stores);
+        judge(commit, 1, i + 1, "a", true);
+    }
+    assert_true(commit_only_stores(commit, 1, 4)); // a node has missed some
+    assert_false(commit_only_stores(commit, 1, 5));
+    assert_false(commit_only_stores(commit, 3, 3));
+    assert_false(commit_only_stores(commit, 3, 2));
+    commit_destroy(commit);
+}
+
 static void old_revisions_lose_their_files_and_keep_their_texts(void **state)
 {
     struct commit *commit = commit_create();
@@ -162,6 +193,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_unconfirmed_revision_takes_its_files_along),
+        cmocka_unit_test(only_a_change_of_files_is_a_store),
         cmocka_unit_test(old_revisions_lose_their_files_and_keep_their_texts),
         cmocka_unit_test(the_number_of_entries_is_bounded),
         cmocka_unit_test(a_manifest_has_limits),
