@@ -577,7 +577,6 @@ static void go_on(struct client *client)
     connection_receive(client->connection, !client->rest.buffer && may_read(client));
 }
 
-// TLS stands. What the client asks comes by itself.
 // Closing a client can free others, so expired() does that. Returns true if it will.
 static bool revoke_if_outdated(struct client *client)
 {
@@ -590,7 +589,7 @@ static bool revoke_if_outdated(struct client *client)
     return true;
 }
 
-// A reload may have come during the handshake.
+// The TLS handshake is complete. A reload may have come during it.
 static void connected(struct connection *connection)
 {
     struct client *client = connection->context;
@@ -635,8 +634,7 @@ static void failed(struct connection *connection, enum connection_fault fault)
 static void expired(struct connection *connection)
 {
     struct client *client = connection->context;
-    if (is_drained(client) &&
-        !client->is_revoked) // records that are being sent borrow the log's memory
+    if (is_drained(client) && !client->is_revoked) // records being sent borrow the log's memory
         return close_client(client, client->first && client->first->lent_out > 0);
     if (login_is_pending(&client->login) || client->is_revoked) {
         if (!client->login.failed)

@@ -494,12 +494,12 @@ struct config_backend {
     uint32_t total_requests;      // like `requests_max`, but for all workers together
     uint32_t total_connections;   // like `connections_max`, but for all workers together
     enum config_override abort_on_close; // end a request whose client has sent FIN
-    uint64_t slow_start_ns;            //
-    uint64_t response_ns;              // from a request's last byte to its response's head
-    uint64_t grpc_idle_ns;             // replaces `response_ns` for gRPC calls
-    uint32_t waiting;                  // requests that may wait while all servers are full
-    uint64_t waiting_ns;               // for so long
-    uint32_t panic;                    // per cent of healthy servers under which all are used
+    uint64_t slow_start_ns;              //
+    uint64_t response_ns;                // from a request's last byte to its response's head
+    uint64_t grpc_idle_ns;               // replaces `response_ns` for gRPC calls
+    uint32_t waiting;                    // requests that may wait while all servers are full
+    uint64_t waiting_ns;                 // for so long
+    uint32_t panic;                      // per cent of healthy servers under which all are used
     uint32_t fallback;           // backend that takes over where none answers; CONFIG_NONE: nobody
     struct config_answer answer; // where nobody does
     struct config_breaker breaker;         // of each server
