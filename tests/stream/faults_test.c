@@ -183,7 +183,7 @@ static void a_change_within_a_head_finds_its_backend(void **state)
     close(server);
 }
 
-static void clients_of_a_listener_that_went_keep_its_backend(void **state)
+static void a_removed_listener_serves_a_last_request_from_its_backend(void **state)
 {
     struct stream_rig rig;
     rig_open_alone(&rig, NULL, NULL);
@@ -196,7 +196,9 @@ static void clients_of_a_listener_that_went_keep_its_backend(void **state)
         rig_hear(server, GET_FORWARDED);
         rig_say(server, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\nConnection: close\r\n\r\nok");
         close(server);
-        rig_hear(client, OK);
+        rig_hear(client,
+                 i == 0 ? OK
+                        : "HTTP/1.1 200 OK\r\nContent-Length: 2\r\nConnection: close\r\n\r\nok");
         if (i == 0)
             rig_change_to(&rig,
                           RIG_HEAD "backends: [{name: z, servers: [{name: b, address: %/b}]}]\n"
@@ -594,7 +596,7 @@ int main(void)
         cmocka_unit_test(who_comes_while_a_server_is_tried_waits),
         cmocka_unit_test(a_connection_with_a_rest_serves_nobody_else),
         cmocka_unit_test(a_change_within_a_head_finds_its_backend),
-        cmocka_unit_test(clients_of_a_listener_that_went_keep_its_backend),
+        cmocka_unit_test(a_removed_listener_serves_a_last_request_from_its_backend),
         cmocka_unit_test(a_tunnel_outlives_the_time_for_an_answer),
         cmocka_unit_test(the_end_of_a_tunnel_makes_room),
         cmocka_unit_test(an_answer_without_content_has_none),
