@@ -95,10 +95,10 @@ void daemon_reload(void *context, const json_t *arguments, struct ipc_reply *rep
 
 void daemon_reopen_log(const struct daemon *daemon); // the access log, after a rotation
 
-// The request "rehearse" {force}: whether it could change to the text that lies beside its file
-// (file_name_beside()). Nothing changes. Errors as of a reload, and `needs-force`. The result may
-// name an optional file that is missing, in "note", and has the "warnings" of a reload and those
-// about the contents of files.
+// The request "rehearse" {force, keep_source}: whether it could change to the text that lies beside
+// its file (file_name_beside()). Nothing changes. Errors as of a reload, and `needs-force`. The
+// result may name an optional file that is missing, in "note", and has the "warnings" of a reload
+// and those about the contents of files.
 void daemon_rehearse(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 
 // Loads the files of the log and of flow synchronization as a start does, and frees the result.

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "tests/stream/stream_rig.h"
@@ -19,10 +20,11 @@
 #define GUARDED "authentication: [keys], rate-limits: [one, dry], backend: app,"
 
 static struct stream_rig rig;
+static const char *section; // that only a start can add
 
 struct settings {
     const char *backend, *listener, *route; // keys, each followed by a comma
-    const char *route_name;
+    const char *route_name, *backend_name;
     uint32_t revision; // moves the route and the backend, and replaces the table of `one`
 };
 
@@ -38,20 +40,25 @@ static void configure(struct settings settings)
         "rate-limits: [{name: one, key: address, algorithm: concurrent, max-concurrent: 1,\n"
         "  max-keys: %u}, {name: dry, key: address, rate: 1/d, dry-run: on}]\n"
         "authentication: [{name: keys, api-key: {file: %%/keys}}]\n"
-        "backends: [%s {%s name: app}]\n"
+        "backends: [%s {%s name: %s}]\n"
         "listeners: [{%s name: web, address: %%/web}]\n"
-        "routes: [%s {%s name: %s}]\n",
+        "routes: [%s {%s name: %s}]\n%s",
         1024U << (settings.revision / 2), is_odd ? "{" OTHER " name: first}," : "",
-        settings.backend ? settings.backend : SERVER, settings.listener ? settings.listener : "",
+        settings.backend ? settings.backend : SERVER,
+        settings.backend_name ? settings.backend_name : "app",
+        settings.listener ? settings.listener : "",
         is_odd ? "{name: first, paths: [/first], backend: first}," : "",
         settings.route ? settings.route : GUARDED,
-        settings.route_name ? settings.route_name : "chat");
+        settings.route_name ? settings.route_name : "chat", section);
 }
 
 static int set_up(void **state)
 {
+    section = *state ? *state : "";
     rig_clock_stop();
-    rig_open_alone(&rig, NULL, NULL);
+    char text[256];
+    snprintf(text, sizeof(text), RIG_HEAD "listeners: [{name: web, address: %%/web}]\n%s", section);
+    rig_open_as(&rig, text);
     rig_write_file(&rig, "keys",
                    "ann:ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad\n");
     configure((struct settings){0});
@@ -160,6 +167,28 @@ static void a_compressed_and_buffered_response_migrates(void **state)
     end(work);
 }
 
+// The second response ends early, after its client's FIN. Its backend has been removed by then.
+static void a_response_that_the_cache_passes_on_migrates(void **state)
+{
+    const char *request = "GET /events HTTP/1.1\r\nHost: h\r\n\r\n";
+    const char *response =
+        "HTTP/1.1 200 OK\r\nCache-Control: no-store\r\nTransfer-Encoding: chunked\r\n\r\n";
+    reload((struct settings){.route = "backend: app, cache: on,"});
+    struct work whole = begin(request, response), cut = begin(request, response);
+    reload((struct settings){.route = "backend: app, cache: on,", .revision = 1});
+    rig_relay(whole.server, whole.client, CHUNK);
+    reload((struct settings){.route = "backend: new, cache: on,", .backend_name = "new"});
+    rig_relay(whole.server, whole.client, CHUNK "0\r\n\r\n");
+    RIG_AWAIT(log_has("chat app a - - -\n"));
+    shutdown(cut.client, SHUT_WR);
+    rig_settle(&rig);
+    rig_relay(cut.server, cut.client, CHUNK);
+    shutdown(cut.server, SHUT_WR);
+    rig_hear_end(cut.client);
+    close(cut.server);
+    end(whole);
+}
+
 static void a_download_of_a_file_migrates(void **state)
 {
     const size_t size = 8U << 20;
@@ -254,6 +283,8 @@ int main(void)
         TEST(a_response_keeps_its_limit_its_server_and_its_log_line),
         TEST(a_response_keeps_its_timeout),
         TEST(a_compressed_and_buffered_response_migrates),
+        cmocka_unit_test_prestate_setup_teardown(a_response_that_the_cache_passes_on_migrates,
+                                                 set_up, tear_down, "cache: {memory: 8MiB}\n"),
         TEST(a_download_of_a_file_migrates),
         TEST(what_cannot_migrate_is_shown_and_keeps_its_rules),
         TEST(work_that_is_established_after_the_reload_migrates_later),

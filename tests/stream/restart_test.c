@@ -118,6 +118,10 @@ static void a_request_takes_the_new_route_and_is_counted_once(void **state)
     assert_int_equal(rig_rate_limit_remaining(&rig, 0, "::", false), 8);
     assert_int_equal(rig_rate_limit_remaining(&rig, 1, "::", false), 9);
     assert_int_equal(rig_rate_limit_remaining(&rig, 2, "::", false), 1);
+    uint64_t decisions = 0;
+    for (uint32_t instance = 0; instance < 64; instance++)
+        decisions += rig_sum(&rig, rig_family(&rig, "weir_rate_limit_decisions_total"), instance);
+    assert_int_equal(decisions, 4); // one for each limit, and one for the holder
     rig_say(server, OK);
     const char *head = rig_read_head(client);
     assert_true(strstr(head, "HTTP/1.1 200") && strstr(head, "Set-Cookie"));
@@ -203,6 +207,17 @@ static void a_backend_that_can_serve_keeps_its_queue(void **state)
     expect_service(client, receive_at(SERVER_BLUE));
 }
 
+static void a_request_tries_the_new_route_before_its_wait_fails(void **state)
+{
+    int client = enqueue(BLUE, "", GET("/"));
+    int stuck = rig_request(&rig, GET("/held"));
+    await_queue(2);
+    change(ACTIVE, GREEN, "");
+    rig_outlast_ms(&rig, 10000);
+    expect_service(client, receive_at(SERVER_GREEN));
+    assert_int_equal(status_of(stuck), 503);
+}
+
 static void a_drain_by_command_after_the_switch_moves_the_queue(void **state)
 {
     int client = enqueue(BLUE, "", GET("/"));
@@ -262,6 +277,7 @@ int main(void)
         TEST(a_rerouted_request_starts_from_its_own_path),
         TEST(a_request_keeps_its_deadline_and_its_time_in_the_queue),
         TEST(a_backend_that_can_serve_keeps_its_queue),
+        TEST(a_request_tries_the_new_route_before_its_wait_fails),
         TEST(a_drain_by_command_after_the_switch_moves_the_queue),
         TEST(without_another_route_the_old_servers_serve),
         TEST(reset_connections_forbids_the_old_servers),

@@ -22,7 +22,8 @@ struct settings {
     const char *host;                        // NULL: 127.0.0.1
     const char *stream, *listener, *section; // keys, each followed by a comma; and whole sections
     uint32_t status;                         // of the only route; 0: 204
-    bool lacks_port;                         // the listener is elsewhere
+    bool has_rival;  // a second listener has 127.0.0.1, and forwards to the server
+    bool lacks_port; // the listener is elsewhere
 };
 
 static const char *or_empty(const char *text)
@@ -32,16 +33,19 @@ static const char *or_empty(const char *text)
 
 static void configure(struct settings settings)
 {
-    char text[1024], own[32] = "%/web";
+    char text[1024], own[32] = "%/web", rival[96] = "";
+    if (settings.has_rival)
+        snprintf(rival, sizeof(rival), ", {name: rival, address: '127.0.0.1:%u', backend: app}",
+                 ntohs(address.sin_port));
     if (!settings.lacks_port)
         snprintf(own, sizeof(own), "%s:%u", settings.host ? settings.host : "127.0.0.1",
                  ntohs(address.sin_port));
     snprintf(text, sizeof(text),
              "node: {name: test}\nstream: {%s cores: [0], connections: 256, memory: 8MiB}\n"
              "backends: [{name: app, servers: [{name: a, address: %%/a}]}]\n"
-             "listeners: [{%s name: web, address: '%s'}]\n"
-             "routes: [{name: r, paths: [/], respond: {status: %u}}]\n%s",
-             or_empty(settings.stream), or_empty(settings.listener), own,
+             "listeners: [{%s name: web, address: '%s'}%s]\n"
+             "routes: [{name: r, listeners: [web], paths: [/], respond: {status: %u}}]\n%s",
+             or_empty(settings.stream), or_empty(settings.listener), own, rival,
              settings.status ? settings.status : 204, or_empty(settings.section));
     (rig.streams ? rig_change_to : rig_open_as)(&rig, text);
 }
@@ -126,6 +130,40 @@ static void a_client_that_has_sent_nothing_survives_the_move(void **state)
     close(client);
 }
 
+static void a_more_specific_listener_takes_only_the_connections_to_its_address(void **state)
+{
+    configure((struct settings){.host = "0.0.0.0"});
+    int idle = open_idle(GET), silent = connect_with("");
+    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK + 1);
+    int other = open_idle(GET);
+    configure((struct settings){.host = "0.0.0.0", .has_rival = true});
+    rig_settle(&rig);
+    for (const int *client = (int[]){idle, silent, -1}; *client >= 0; client++) {
+        rig_say(*client, GET);
+        int server = rig_accept(&rig, NULL);
+        rig_read_head(server);
+        rig_say(server, "HTTP/1.1 304 Not Modified\r\n" CLOSES "\r\n");
+        assert_non_null(strstr(rig_read_head(*client), "HTTP/1.1 304"));
+        close(server);
+        close(*client);
+    }
+    rig_say(other, GET);
+    expect_response(other, "204", false);
+    close(other);
+}
+
+static void access_rules_bind_a_removed_listener(void **state)
+{
+    configure((struct settings){0});
+    int client = open_idle(GET);
+    rig_say(client, "GET / HTTP/1.1\r\n");
+    rig_settle(&rig);
+    configure((struct settings){.lacks_port = true, .section = DENY});
+    rig_say(client, "Host: h\r\n\r\n");
+    expect_response(client, "421", true);
+    close(client);
+}
+
 static void a_removed_listener_serves_only_requests_that_were_on_their_way(void **state)
 {
     configure((struct settings){0});
@@ -205,8 +243,8 @@ static void a_tunnel_drains_as_in_an_upgrade(void **state)
     configure((struct settings){.listener = TCP});
     int first = connect_with("a"), first_server = rig_accept(&rig, NULL);
     rig_hear(first_server, "a");
-    configure((struct settings){.listener = TCP, .section = DENY}); // without a time limit
-    configure((struct settings){.listener = TCP});
+    configure((struct settings){.listener = TCP, .host = ""}); // without a time limit
+    rig_settle(&rig);
     int second = connect_with("b"), second_server = rig_accept(&rig, NULL);
     rig_hear(second_server, "b");
     configure((struct settings){
@@ -220,17 +258,41 @@ static void a_tunnel_drains_as_in_an_upgrade(void **state)
         close(*fd);
 }
 
+static void undoing_a_change_ends_the_drain(void **state)
+{
+    const struct settings right = {.stream = "drain-timeout: 5s, stop-timeout: 2s,",
+                                   .listener = TCP};
+    struct settings wrong[] = {right, right};
+    wrong[0].section = DENY;
+    wrong[1].lacks_port = true;
+    configure(right);
+    int client = connect_with("a"), server = rig_accept(&rig, NULL);
+    rig_hear(server, "a");
+    for (size_t i = 0; i < COUNT_OF(wrong); i++) {
+        configure(wrong[i]);
+        rig_outlast_ms(&rig, 4000);
+        configure(right);
+        rig_outlast_ms(&rig, 10000);
+        rig_relay(client, server, "b");
+    }
+    close(client);
+    close(server);
+}
+
 int main(void)
 {
 #define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(a_connection_follows_its_listener_to_another_address),
         TEST(a_client_that_has_sent_nothing_survives_the_move),
+        TEST(a_more_specific_listener_takes_only_the_connections_to_its_address),
+        TEST(access_rules_bind_a_removed_listener),
         TEST(a_removed_listener_serves_only_requests_that_were_on_their_way),
         TEST(a_connection_that_would_not_be_admitted_starts_no_request),
         TEST(a_proxy_header_is_not_believed_after_its_sender_was_removed),
         TEST(other_changes_close_nothing),
         TEST(a_tunnel_drains_as_in_an_upgrade),
+        TEST(undoing_a_change_ends_the_drain),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/config/config.h"
+#include "base/config/model/renames.h"
 
 // Something that has a name in a list that has one, too: a member in its pool.
 struct thing {
@@ -62,14 +63,27 @@ static struct things services_of(const struct config *config)
     return services;
 }
 
+// Returns the number of servers that only get other names. Without memory it is 0.
+static uint32_t count_renamed(const struct config *from, const struct config *to)
+{
+    struct config_renames renames;
+    uint32_t count = 0;
+    (void)config_renames_init(&renames, from, to);
+    for (uint32_t i = 0; i < renames.count; i++)
+        count += renames.items[i].keeps_address;
+    config_renames_fini(&renames);
+    return count;
+}
+
 // Whether more than the share is gone that needs no force; `why` says it. Frees both.
-static bool is_gutted(struct things before, struct things after, const char *what, char *why,
-                      size_t size)
+static bool is_gutted(struct things before, struct things after, uint32_t renamed, const char *what,
+                      char *why, size_t size)
 {
     qsort(after.items, after.count, sizeof(struct thing), by_name);
     uint32_t gone = 0;
     for (uint32_t i = 0; i < before.count; i++)
         gone += !bsearch(&before.items[i], after.items, after.count, sizeof(struct thing), by_name);
+    gone -= renamed < gone ? renamed : gone;
     free(before.items);
     free(after.items);
     if ((uint64_t)gone * 100 <= (uint64_t)before.count * CONFIG_REMOVED_PERCENT_MAX)
@@ -93,6 +107,7 @@ static bool takes_restart(const struct config *before, const struct config *afte
 bool config_needs_force(const struct config *from, const struct config *to, char *why, size_t size)
 {
     return takes_restart(from, to, why, size) ||
-           is_gutted(services_of(from), services_of(to), "services", why, size) ||
-           is_gutted(members_of(from), members_of(to), "members", why, size);
+           is_gutted(services_of(from), services_of(to), 0, "services", why, size) ||
+           is_gutted(members_of(from), members_of(to), count_renamed(from, to), "members", why,
+                     size);
 }

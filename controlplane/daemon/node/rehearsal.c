@@ -318,7 +318,8 @@ static bool check_dry_run(struct rehearsal *rehearsal)
     struct ipc_client *client = NULL;
     if (rehearsal->ownership.state != OWNERSHIP_COMMITTED && !keeps_edit(rehearsal))
         warn_of_own_file(rehearsal);
-    json_auto_t *arguments = json_pack("{s:b}", "force", is_forced(rehearsal));
+    json_auto_t *arguments = json_pack("{s:b, s:b}", "force", is_forced(rehearsal), "keep_source",
+                                       keeps_edit(rehearsal));
     json_auto_t *reply = NULL;
     if (ipc_client_open(rehearsal->node->socket, &client, why, sizeof(why)) != ERROR_NONE)
         return do_without(rehearsal, "the data plane is not running");

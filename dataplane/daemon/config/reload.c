@@ -454,10 +454,12 @@ void daemon_rehearse(void *context, const json_t *arguments, struct ipc_reply *r
         reply->result = json_pack("{s:o*}", "note", note[0] ? ipc_text(note) : NULL);
     if (!reply->result)
         return;
+    warnings_add_loaded(reply->result, daemon, config);
+    if (get_flag(arguments, "keep_source")) // only its stored files will be used
+        return;
     warnings_add_moves(reply->result, daemon->config_path, daemon->config, config, false);
     struct config_change_warning warning;
     warnings_add_change(reply->result, daemon->config_path, config,
                         config_warn_of_change(daemon->config, config, &warning) ? &warning : NULL);
-    warnings_add_loaded(reply->result, daemon, config);
     renames_forecast(daemon, config, reply->result);
 }

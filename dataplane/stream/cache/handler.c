@@ -664,7 +664,9 @@ static enum exchange_half_close half_close(struct exchange *exchange)
     if (client_of(exchange)->phase == CACHE_PHASE_FORWARDING)
         return handler_forward.half_close(exchange);
     const struct config_backend *backend =
-        &exchange->stream.env->config->backends[exchange->backend];
+        exchange->backend == CONFIG_NONE // a reload has removed it
+            ? exchange->stream.backend->config
+            : &exchange->stream.env->config->backends[exchange->backend];
     return backend->abort_on_close == CONFIG_OVERRIDE_OFF ? HALF_CLOSE_IGNORED
                                                           : HALF_CLOSE_TOLERATED;
 }
@@ -696,11 +698,15 @@ static void response_body(struct exchange *exchange, const struct body_slice *sl
         post_copy(client_of(exchange), slice);
 }
 
-// A response from the store may have to fetch a part, by the rules of its route.
+// A response that is stored may have to fetch a part, by the rules of its route.
 static bool may_migrate(const struct exchange *exchange, const struct config_http_route *route)
 {
     const struct cache_client *client = client_of(exchange);
-    return client->phase == CACHE_PHASE_FORWARDING && !client->post && !client->fetch;
+    const struct fetch *fetch = client->fetch;
+    if (!fetch)
+        return client->phase == CACHE_PHASE_FORWARDING && !client->post;
+    return fetch->kind == FETCH_FOREGROUND && fetch->mode == FETCH_PASSING && !fetch->writer.head &&
+           !client->watches_stall;
 }
 
 const struct handler handler_cache = {

@@ -21,7 +21,14 @@ static uint32_t find_namesake(const struct exchange_env *env, const struct excha
     return CONFIG_NONE;
 }
 
-static bool may_migrate(const struct exchange *exchange, const struct config_listener *listener,
+// Returns the exchange's own upstream, or that of its attached subrequest.
+static struct upstream *upstream_of(struct exchange *exchange)
+{
+    const size_t offset = offsetof(struct upstream, dispatch.attempt);
+    return (struct upstream *)((uintptr_t)exchange->stream.attempt - offset);
+}
+
+static bool may_migrate(struct exchange *exchange, const struct config_listener *listener,
                         const struct config_http_route *route)
 {
     const struct http_stream *stream = &exchange->stream;
@@ -32,17 +39,19 @@ static bool may_migrate(const struct exchange *exchange, const struct config_lis
     }
     bool has_lower_limit =
         http_max_body_bytes(listener, route) < http_max_body_bytes(stream->listener, stream->route);
-    return !exchange->mirror && stream->attempt == &exchange->upstream.dispatch.attempt &&
-           (stream->attempt->last || !stream->backend) &&
+    return !exchange->mirror && (stream->attempt->last || !stream->backend) &&
            !(has_lower_limit && http_has_body(&stream->request) && !stream->body_ended) &&
            (!handler || (handler->may_migrate && handler->may_migrate(exchange, route))) &&
-           upstream_may_migrate(&exchange->upstream);
+           upstream_may_migrate(upstream_of(exchange));
 }
 
 // Takes the reference to the set of `heir`, which may be NULL.
 static void move_servers(struct exchange *exchange, struct server *heir, struct backend_set *newest)
 {
-    struct attempt *attempt = &exchange->upstream.dispatch.attempt;
+    struct upstream *upstream = upstream_of(exchange);
+    struct attempt *attempt = &upstream->dispatch.attempt;
+    struct backend_set *held =
+        upstream != &exchange->upstream ? upstream->dispatch.owners_set : NULL;
     struct attempt_log *log = exchange->stream.attempt_log;
     for (uint32_t i = 0; log && i < log->count; i++) {
         const struct server *server = log->entries[i].server;
@@ -50,10 +59,14 @@ static void move_servers(struct exchange *exchange, struct server *heir, struct 
                                  : server                ? server->cell->newest
                                                          : NULL;
     }
-    if (exchange->upstream.ops)
-        upstream_migrate(&exchange->upstream, heir, newest);
+    if (upstream->ops)
+        upstream_migrate(upstream, heir, newest);
     else
         *attempt = (struct attempt){.last = heir}; // it may be a copy of that of a cache fetch
+    if (held) {                                    // the reference of the subrequest
+        backend_set_acquire(newest);
+        backend_set_release(held);
+    }
     exchange->stream.backend = heir ? heir->backend : NULL;
     if (exchange->newer_backends)
         backend_set_release(exchange->newer_backends);

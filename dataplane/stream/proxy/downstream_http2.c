@@ -208,9 +208,11 @@ static void review(struct client *client)
 {
     if (!client->http2->session.connection)
         return;
-    client_review(client);
-    if (client->listener->config->http2 != CONFIG_ON)
-        terms_set_verdict(client->listener->proxy, &client->terms, TERMS_DRAINING);
+    enum terms_verdict verdict = terms_judge(&client->listener, &client->terms,
+                                             &client->origin.destination, client->connection);
+    if (client->listener->config->http2 != CONFIG_ON && verdict < TERMS_DRAINING)
+        verdict = TERMS_DRAINING;
+    terms_set_verdict(client->listener, &client->terms, verdict);
 }
 
 static void visit_requests(struct client *client, void (*visit)(struct client *, struct exchange *))

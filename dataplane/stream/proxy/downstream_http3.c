@@ -135,7 +135,7 @@ static bool show(const struct client *client, struct proxy_client_view *view)
 static bool is_denied(const struct proxy_listener *listener, const struct config_peer *source,
                       const struct config_peer *destination)
 {
-    return admission_denies_quic(listener->generation->config, source, destination) ||
+    return admission_denies_quic(listener->proxy->generation->config, source, destination) ||
            proxy_listener_expects_header(listener->config, &source->address);
 }
 
@@ -170,8 +170,10 @@ static void review(struct client *client)
 {
     const struct destination *destination = &client->origin.destination;
     const struct config_peer local = {destination->address, destination->port};
-    terms_follow_listener(&client->listener, &client->terms, &local);
-    terms_set_verdict(client->listener->proxy, &client->terms, judge(client, &local));
+    const enum terms_verdict by_address =
+        terms_follow_listener(&client->listener, &client->terms, &local);
+    const enum terms_verdict by_settings = judge(client, &local);
+    terms_set_verdict(client->listener, &client->terms, MAX(by_address, by_settings));
 }
 
 struct visitor {

@@ -145,7 +145,7 @@ static void accepted(struct listener *acceptor, void *context, struct connection
                      const struct transport_address *peer)
 {
     struct proxy_listener *listener = context;
-    if (listener->retired_ns) {
+    if (listener->retired_ns || listener->shares_port) { // it may have connected before a reload
         const struct config_peer local = proxy_local_peer(connection);
         struct proxy_listener *heir = proxy_listener_at(listener->proxy, &local);
         if (!heir && listener->lingers) {
@@ -282,18 +282,18 @@ void proxy_listeners_expire(struct proxy *proxy)
     }
 }
 
-// Returns true if the newest configuration listens at some of the addresses of a retired listener.
-static bool has_heir(const struct proxy_listener *listener)
+static bool shares_port(const struct proxy_listener *listener)
 {
     const struct config_endpoint *own = &listener->config->address;
     const struct config *config = listener->proxy->generation->config;
     const struct ip_address any = {.bytes = {0}}, any_v4 = ip_from_v4(any.bytes);
     bool is_wildcard = ip_equal(&own->address, &any) || ip_equal(&own->address, &any_v4);
     for (uint32_t i = 0; is_wildcard && !own->path && i < config->listener_count; i++) {
-        if (config->listeners[i].address.port == own->port)
+        if (config->listeners[i].address.port == own->port &&
+            &config->listeners[i] != listener->config)
             return true;
     }
-    return proxy_listener_at(listener->proxy, &(struct config_peer){own->address, own->port});
+    return false;
 }
 
 // A listener stays for its grace period, because other workers may still hand sockets to it.
@@ -301,8 +301,11 @@ static bool has_heir(const struct proxy_listener *listener)
 // the socket would reset it. If another listener can serve such clients, the socket stays open too.
 static void retire(struct proxy_listener *listener)
 {
+    const struct config_endpoint *own = &listener->config->address;
     listener->retired_ns = transport_now_ns(listener->proxy->transport);
-    listener->lingers = has_heir(listener);
+    listener->lingers =
+        shares_port(listener) ||
+        proxy_listener_at(listener->proxy, &(struct config_peer){own->address, own->port});
     close_udp(listener);
     for (uint32_t i = 0; listener->lingers && i < listener->socket_count; i++)
         listener_defer(listener->sockets[i].acceptor, false);
@@ -335,6 +338,7 @@ void proxy_listeners_adopt(struct proxy *proxy, struct generation *before)
         }
         listener->generation = generation;
         listener->config = config;
+        listener->shares_port = shares_port(listener);
         uint32_t slot = generation->placement->slots[LEDGER_LISTENER][i];
         listener->counts = &generation->counters->listeners[slot];
         stats_add(&listener->counts->connections, listener->clients); // it may have been renamed

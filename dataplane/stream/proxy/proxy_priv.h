@@ -34,8 +34,9 @@ enum terms_verdict {
 struct __attribute__((packed)) terms {
     uint32_t end_s;       // the monotonic time at which it is closed; 0: never
     uint8_t verdict;      // enum terms_verdict
-    uint8_t protocol : 7; // enum config_stream_protocol: its listener's, when it was admitted
+    uint8_t protocol : 6; // enum config_stream_protocol: its listener's, when it was admitted
     bool has_tls : 1;     // that listener terminated TLS
+    bool has_moved : 1;   // a listener with another address has taken it over
 };
 
 // See sweep.c.
@@ -65,8 +66,9 @@ struct proxy_listener {
     struct listener_counts *counts; // the counters of its current name
     void *udp_state;                // NULL: it has no UDP port
     uint64_t retired_ns;            // when a reload removed its address; 0: none has
-    bool lingers;                   // it is retired, and accepts only for other listeners
-    uint32_t socket_count;          // 0: the listener is closed
+    bool shares_port; // it has a wildcard address, and another listener may have a better claim
+    bool lingers;     // it is retired, and accepts only for other listeners
+    uint32_t socket_count; // 0: the listener is closed
     struct proxy_socket sockets[];
 };
 

@@ -4,6 +4,7 @@
 // Further sweeps follow at growing intervals while an older generation is held, and whenever a
 // connection has something pending.
 #include "base/containers/container.h"
+#include "base/log.h"
 #include "dataplane/stream/proxy/proxy_priv.h"
 
 // Verifying a certificate again is slow, so a slice is limited by time.
@@ -45,13 +46,18 @@ void sweep_again_at(struct proxy *proxy, uint64_t at_ns)
 
 bool sweep_has_expired(struct proxy *proxy, const struct terms *terms)
 {
+    static struct log_limit limit = LOG_LIMIT(3, 10 * NANOSECONDS_PER_SECOND);
     uint64_t now_ns = transport_now_ns(proxy->transport);
     uint64_t end_ns = terms->end_s * NANOSECONDS_PER_SECOND;
     if (terms->verdict == TERMS_PENDING)
         sweep_again_at(proxy, now_ns + proxy->sweep.interval_ns);
     if (end_ns > now_ns)
         sweep_again_at(proxy, end_ns);
-    return end_ns != 0 && end_ns <= now_ns;
+    if (end_ns == 0 || end_ns > now_ns)
+        return false;
+    log_limited(&limit, LOG_WARNING, "connection closed: a reload has drained it for too long",
+                LOG_STRING("remedy", "raise stream.drain-timeout"));
+    return true;
 }
 
 static void finish(struct proxy *proxy)

@@ -9,19 +9,24 @@
 // Returns the terms of a connection that the listener admits now.
 struct terms terms_of(const struct proxy_listener *listener);
 
-// Returns true if a connection needs a review before it starts new work.
+// Returns true if a connection needs a review before it starts new work. Only a reload can restore
+// broken terms.
 static inline bool terms_are_due(const struct proxy *proxy, const struct terms *terms)
 {
-    return terms->verdict != TERMS_MET || proxy->sweep.follows_reload;
+    return (terms->verdict != TERMS_MET && terms->verdict != TERMS_BROKEN) ||
+           proxy->sweep.follows_reload;
 }
 
 // Reviews a connection over a socket. It moves to the listener that has taken its address.
 void terms_review(struct proxy_listener **listener, struct terms *terms,
                   struct destination *destination, struct connection *connection);
 
-// The steps of a review, for a connection without a socket of its own. `local` is the address at
-// which it has arrived.
-void terms_follow_listener(struct proxy_listener **listener, struct terms *terms,
-                           const struct config_peer *local);
-// A connection that drains never gets a milder verdict.
-void terms_set_verdict(const struct proxy *proxy, struct terms *terms, enum terms_verdict verdict);
+// The steps of a review, for a codec that has terms of its own. terms_judge() includes
+// terms_follow_listener(). `local` is the address at which the connection has arrived.
+enum terms_verdict terms_judge(struct proxy_listener **listener, struct terms *terms,
+                               struct destination *destination, struct connection *connection);
+enum terms_verdict terms_follow_listener(struct proxy_listener **listener, struct terms *terms,
+                                         const struct config_peer *local);
+// A verdict below TERMS_DRAINING ends a drain.
+void terms_set_verdict(const struct proxy_listener *listener, struct terms *terms,
+                       enum terms_verdict verdict);

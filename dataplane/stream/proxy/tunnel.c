@@ -409,8 +409,9 @@ static void review(struct tunnel *tunnel)
         terms_review(&tunnel->listener, &tunnel->terms, &tunnel->origin.destination,
                      tunnel->client);
     } else {
-        terms_follow_listener(&tunnel->listener, &tunnel->terms, &tunnel->carrier);
-        terms_set_verdict(tunnel->proxy, &tunnel->terms, TERMS_MET);
+        const enum terms_verdict verdict =
+            terms_follow_listener(&tunnel->listener, &tunnel->terms, &tunnel->carrier);
+        terms_set_verdict(tunnel->listener, &tunnel->terms, verdict);
     }
     tunnel->relay.counts = &tunnel->listener->counts;
 }

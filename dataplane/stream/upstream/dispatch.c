@@ -148,10 +148,14 @@ static bool fall_back(struct dispatch *dispatch)
     return true;
 }
 
-// The queue had no server for the dispatch. Tries the fallback if the deadline has not passed.
+// The queue had no server for the dispatch. Tries the newest routes and the fallback, if the
+// deadline has not passed.
 static void fall_back_or_fail(struct dispatch *dispatch, enum refusal reason)
 {
-    if (dispatch_now_ns(dispatch) < dispatch->deadline_ns && fall_back(dispatch))
+    const bool has_time = dispatch_now_ns(dispatch) < dispatch->deadline_ns;
+    if (has_time && is_behind(dispatch) && dispatch->ops->reroute(dispatch))
+        return;
+    if (has_time && fall_back(dispatch))
         dispatch_select(dispatch);
     else
         dispatch->ops->failed(dispatch, reason);

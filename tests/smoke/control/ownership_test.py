@@ -167,6 +167,14 @@ class Packaged(OperationsTest):
         self.assertEqual(["one", ""], [self.served(), self.served("127.0.0.3")])
         self.assertIn("body: edit", self.copies()[-1])
 
+    def test_stored_files_do_not_warn_of_what_the_kept_edit_lacks(self):
+        self.commit(HEAD + site("one") + "backends: [{name: b, servers: [{name: s, address: /s}]}]\n")
+        self.main.write_text(self.main.read_text().replace("]}]", ", {name: t, address: /t}]}]"))
+        self.a.ctl("reload")
+        self.a.ctl("drain", "b", "t")
+        self.assertNotIn("drain", self.block("127.0.0.2").stderr)
+        self.assertIn("loses its drain", self.a.ctl("config", "rollback", "1").stderr)
+
     def test_stored_files_load_no_edit(self):
         self.block("127.0.0.2")
         self.commit(HEAD + BANS + site("one"))

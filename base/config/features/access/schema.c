@@ -67,7 +67,7 @@ const struct schema_record schema_access = {
         "A rule of the access control list (ACL). The first matching rule decides. Traffic that "
         "matches no rule is allowed, so end an allowlist with a rule that denies everything. Rules "
         "apply to new flows to VIPs and to new TCP connections to `listeners` and to the `log`, "
-        "including those from loopback. When the list changes, established flows to VIPs are "
-        "checked again, and open connections to listeners are not. Rules see the TCP peer, not the "
+        "including those from loopback. When the list changes, established flows and open "
+        "connections are checked again. Rules see the TCP peer, not the "
         "client that a proxy reports. They do not apply to Unix sockets, ARP, neighbour discovery, "
         "or other services of the host behind `punt`."};

@@ -8,7 +8,8 @@
     "}]}]\n"
 #define THREE                                                                                   \
     "backends: [{name: b, servers: [{name: s1, address: \"10.0.0.1:80\"}, {name: s2, address: " \
-    "\"10.0.0.2:80\"}, {name: s9, address: \"10.0.0.3:80\"}]}]\n"
+    "\"10.0.0.2:80\"}, {name: s9, address: \"10.0.0.9:80\"}]}]\n"
+#define RENAMED  "backends: [{name: b, servers: [{name: x, address: \"10.0.0.3:80\"}]}]\n"
 #define ONE      "backends: [{name: b, servers: [{name: s3, address: \"10.0.0.3:80\"}]}]\n"
 #define LISTENER "listeners: [{name: l, address: \":80\", backend: b}]\n"
 
@@ -30,6 +31,7 @@ static void a_revision_that_removes_much_takes_force(void **state)
         {NODE FOUR LISTENER, NODE THREE LISTENER, false,
          "it removes 2 of 4 members, more than 25 %: if that is meant, commit it with --force"},
         {NODE FOUR LISTENER, NODE THREE LISTENER, true, ""},
+        {NODE ONE LISTENER, NODE RENAMED LISTENER, false, ""},
         {NODE FOUR LISTENER, NODE FOUR, false,
          "it removes 1 of 1 services, more than 25 %: if that is meant, commit it with --force"},
         {NODE FOUR LISTENER, NODE LISTENER, true,

@@ -14,7 +14,7 @@ struct claim {
     const struct rate_limit *limit;
     const struct rate_limit_quota *quota;
     uint64_t *counts; // by enum rate_limit_result
-    bool is_second;   // the claim before it is of the same limit
+    bool is_repeat;   // the limit has already counted the subject as passed
     struct rate_limit_key key;
     uint64_t id; // of the key
     struct limit_request request;
@@ -47,7 +47,7 @@ static bool init_claim(struct claim *claim, const struct rate_limiter *limiter, 
         return false;
     claim->limiter = limiter;
     claim->limit = limit;
-    claim->is_second = choice > 0;
+    claim->is_repeat = choice > 0;
     claim->counts = limiter->decisions[limiter->slots[index]];
     claim->id = rate_limit_key_hash(limit, &claim->key);
     claim->quota = rate_limit_resolve(limit, claim->id, &claim->request);
@@ -95,7 +95,7 @@ void rate_limits_issue_receipts(const struct rate_limits *limits,
         const struct rate_limit *limit =
             &limits->items[i < of_listener ? listener->rate_limits[i]
                                            : pass->route->rate_limits[i - of_listener]];
-        if (limit->by_identity == by_identity && !is_concurrent(limit))
+        if (limit->by_identity == by_identity)
             receipts_add(receipts, receipt_of(limit, pass->lacked_identity));
     }
 }
@@ -104,17 +104,18 @@ void rate_limits_issue_receipts(const struct rate_limits *limits,
 static void add_claim(struct claims *claims, const struct rate_limiter *limiter, uint32_t index,
                       const struct rate_limit_subject *subject, uint64_t now_ns)
 {
-    if (limiter->limits->items[index].by_identity != subject->by_identity ||
-        (subject->earlier && has_counted(subject, index)) ||
-        (subject->receipts && has_receipt(subject, &limiter->limits->items[index])))
+    const struct rate_limit *limit = &limiter->limits->items[index];
+    const bool has_passed = subject->receipts && has_receipt(subject, limit);
+    if (limit->by_identity != subject->by_identity ||
+        (subject->earlier && has_counted(subject, index)) || (has_passed && !is_concurrent(limit)))
         return;
     for (uint32_t i = 0; i < claims->count; i++) {
-        if (claims->items[i].limit == &limiter->limits->items[index])
+        if (claims->items[i].limit == limit)
             return;
     }
     DCHECK(claims->count < RATE_LIMITS_APPLIED_MAX);
     if (init_claim(&claims->items[claims->count], limiter, index, subject, 0, now_ns))
-        claims->count++;
+        claims->items[claims->count++].is_repeat = has_passed;
 }
 
 // A request that repeats a name counts under each value, because the server may read any of them.
@@ -286,7 +287,7 @@ static void pass(const struct claim *claim, const struct rate_limit_subject *sub
     } else if (decision->wait_ns > 0) {
         stats_add(&claim->counts[is_enforced(claim) ? RATE_LIMIT_DELAYED : RATE_LIMIT_WOULD_DELAY],
                   1);
-    } else if (!claim->is_second) {
+    } else if (!claim->is_repeat) {
         stats_add(&claim->counts[RATE_LIMIT_PASSED], 1);
     }
     if (decision->allowed && is_concurrent(claim->limit)) {

@@ -123,8 +123,8 @@ void rate_limiter_admit(const struct rate_limiter *limiter,
 void rate_limiter_release(struct rate_limit_held *held);
 // Lets `held` outlive the limits from which it was taken.
 void rate_limiter_keep(struct rate_limit_held *held);
-// Adds a receipt for each limit that has counted a subject in a pass. A concurrency limit gets
-// none, because the subject releases its unit and takes a new one.
+// Adds a receipt for each limit that has counted a subject in a pass. A concurrency limit still
+// applies, because the subject releases its unit and takes a new one.
 void rate_limits_issue_receipts(const struct rate_limits *limits,
                                 const struct config_listener *listener,
                                 const struct rate_limit_pass *pass, bool by_identity,
