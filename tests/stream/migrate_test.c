@@ -65,8 +65,10 @@ static int set_up(void **state)
     return 0;
 }
 
+// A request that a stop cuts off would leak its user's name.
 static int tear_down(void **state)
 {
+    RIG_AWAIT(rig_count(&rig, STREAM_LISTENER, LEDGER_LISTENER) == 0);
     rig_close(&rig);
     return 0;
 }

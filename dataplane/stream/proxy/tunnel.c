@@ -547,6 +547,7 @@ void tunnels_destroy(struct proxy *proxy)
             continue;
         rate_limiter_release(&tunnel->held);
         free(tunnel->receipts);
+        identity_release(tunnel->identity);
         if (tunnel->session)
             tunnel->session->ops->destroy(tunnel->session, NULL);
     }
