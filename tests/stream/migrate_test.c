@@ -191,6 +191,15 @@ static void a_response_that_the_cache_passes_on_migrates(void **state)
     end(whole);
 }
 
+// The sender of a file polls for acknowledgements, so the stopped clock must advance.
+static bool has_more(int client)
+{
+    if (rig_is_readable(client, 1))
+        return true;
+    rig_outlast_ms(&rig, 2);
+    return false;
+}
+
 static void a_download_of_a_file_migrates(void **state)
 {
     const size_t size = 8U << 20;
@@ -204,7 +213,12 @@ static void a_download_of_a_file_migrates(void **state)
     rig_read_head(client);
     reload((struct settings){.route = route, .revision = 1});
     assert_false(log_has("chat"));
-    assert_int_equal(recv(client, text, size, MSG_WAITALL), size);
+    for (size_t done = 0; done < size;) {
+        RIG_AWAIT(has_more(client));
+        ssize_t got = recv(client, text + done, size - done, 0);
+        assert_true(got > 0);
+        done += (size_t)got;
+    }
     assert_int_equal(strspn(text, "x"), size - 1);
     RIG_AWAIT(log_has("chat - - - - -\n"));
     close(client);
