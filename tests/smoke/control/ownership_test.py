@@ -168,7 +168,8 @@ class Packaged(OperationsTest):
         self.assertIn("body: edit", self.copies()[-1])
 
     def test_stored_files_do_not_warn_of_what_the_kept_edit_lacks(self):
-        self.commit(HEAD + site("one") + "backends: [{name: b, servers: [{name: s, address: /s}]}]\n")
+        backends = "backends: [{name: b, servers: [{name: s, address: /s}]}]\n"
+        self.commit(HEAD + site("one") + backends)
         self.main.write_text(self.main.read_text().replace("]}]", ", {name: t, address: /t}]}]"))
         self.a.ctl("reload")
         self.a.ctl("drain", "b", "t")
