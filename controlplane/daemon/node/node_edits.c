@@ -41,9 +41,14 @@ static struct ownership_hashes hashes_of(const struct node *node, struct ownersh
 {
     if (hashes.revision == 0 && node->self.runs)
         hashes.revision = sources_hash(commit_text(node->options.commit, node->self.runs));
-    const bool is_installed = node->phase != PHASE_IDLE && hashes.files == node->text_hash;
-    hashes.written = is_installed ? node->text_hash : node->self.written;
+    hashes.written = node->self.written;
     hashes.running = node->survey.hashes.running;
+    // While the data plane loads a new write, it still runs the one before. Neither is an edit.
+    if (node->phase != PHASE_IDLE && hashes.files == node->text_hash) {
+        if (hashes.running == hashes.written)
+            hashes.running = node->text_hash;
+        hashes.written = node->text_hash;
+    }
     return hashes;
 }
 

@@ -1,5 +1,6 @@
 """Weir loses no text of the operator, and makes none more readable."""
 
+import concurrent.futures
 import json
 import os
 import pathlib
@@ -136,6 +137,19 @@ class Packaged(OperationsTest):
             self.a.ctl("config", "set", "routes.a.respond.status", str(status))
             self.assertEqual(warns, "undoes at routes.a.respond.status\n"
                              in self.a.ctl("config", "compare").stderr)
+
+    def test_a_revision_that_is_being_loaded_is_no_edit(self):
+        """A commit that arrives meanwhile would warn of an edit, and repeat the revision."""
+        self.commit(HEAD + site("one"))
+
+        def commit_thrice(text):
+            return "".join(self.commit(text) for _ in range(3))
+
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            for number in range(10):
+                said = pool.map(commit_thrice, [HEAD + site(f"body{number}")] * 4)
+                self.assertNotIn("edit", "".join(said))
+        self.assertEqual(11, self.a.ask("config", "history")["active"])
 
     def served(self, client="127.0.0.1"):
         return self.machine.run("curl", "-sm", "20", "--interface", client,
