@@ -41,8 +41,10 @@ def first_reply(client, data):
 
 
 def http2_settings(client):
+    """Leaves out the initial window (4), which depends on the memory of one worker."""
     reply = first_reply(client, b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0")
-    return [reply[:9 + int.from_bytes(reply[:3])].hex(" ")]
+    settings = struct.iter_unpack(">HI", reply[9:9 + int.from_bytes(reply[:3])])
+    return [f"{key}: {value}" for key, value in settings if key != 4]
 
 
 def postgres_session(client):
