@@ -73,9 +73,8 @@ void targets_destroy(struct targets *targets); // NULL is allowed
 
 // Takes the servers of a configuration in the place of those before, and the configuration itself;
 // NULL has none. `hosts` may be NULL if no name has an address.
-// What is known of those that stay the same or are only renamed is kept; targets_changed() forgets
-// what it had to say, as whoever asks it has to look at all of them. ERROR_NO_MEMORY: all is as
-// before, and the configuration the caller's.
+// Unchanged and renamed servers keep their state. The list of targets_changed() is cleared, so the
+// caller must visit all targets. On ERROR_NO_MEMORY nothing changes, and the caller keeps `config`.
 enum error targets_use(struct targets *targets, struct config *config,
                        const struct targets_hosts *hosts, uint64_t now_ns);
 
