@@ -4,6 +4,7 @@
 //
 // A response stays if the newest configuration lacks its route or its set of filters, or if a
 // handler or a filter still needs the old one.
+#include "base/containers/container.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
 #include "dataplane/stream/upstream/attempt_log.h"
 #include "dataplane/stream/upstream/heir.h"
@@ -24,8 +25,7 @@ static uint32_t find_namesake(const struct exchange_env *env, const struct excha
 // Returns the exchange's own upstream, or that of its attached subrequest.
 static struct upstream *upstream_of(struct exchange *exchange)
 {
-    const size_t offset = offsetof(struct upstream, dispatch.attempt);
-    return (struct upstream *)((uintptr_t)exchange->stream.attempt - offset);
+    return CONTAINER_OF((uintptr_t)exchange->stream.attempt, struct upstream, dispatch.attempt);
 }
 
 static bool may_migrate(struct exchange *exchange, const struct config_listener *listener,

@@ -113,6 +113,16 @@ class OneNode(AcmeTest):
             self.assertEqual("Permanent Redirect",
                              self.curl(self.here, f"127.0.0.1{target}", "-H", f"Host: {host}"))
 
+    def test_a_reload_changes_the_trusted_ca(self):
+        self.prepare()
+        wrong = site({**self.acme, "ca-file": Authority(self.lab.path("wrong")).file}, site=ORDER)
+        self.start(wrong)
+        self.assertIn("certificate", wait_for_state(self.member, "failing")["error"])
+        self.member.write(site(self.acme, site=ORDER))
+        self.member.plane.signal(signal.SIGHUP)
+        wait_until(lambda: ctl(self.member, "acme", "renew", "site").returncode == 0, 30,
+                   "a certificate from the trusted CA")
+
     def test_tls_alpn_a_wildcard_and_an_external_account(self):
         self.prepare(externalAccountBindingRequired=True, externalAccountMACKeys={"us": MAC_KEY})
         key, hook = (pathlib.Path(self.lab.path(name)) for name in ("mac", "etc/weir/hook"))

@@ -121,6 +121,17 @@ class Sharing(StoreTest):
                         self.redis("INFO", "keyspace").split("db0:")[1].split(","))
         self.assertEqual(keyspace["keys"], keyspace["expires"])
 
+    def test_a_reload_changes_the_scope(self):
+        self.start_store()
+        a, b = nodes = self.start_nodes(2, limits=[LIMITS[0]])
+        for scope, left in ("node", 100), ("cluster", 40), ("node", 100):
+            for index, node in enumerate(nodes):
+                node.reload(node_configuration(index, [{**LIMITS[0], "scope": scope}, LIMITS[1]]))
+            key = f"after{a.revision()}"
+            self.assertEqual(60, self.passed(a, TOKEN, [key] * 60))
+            self.settle(nodes)
+            self.assertEqual(left, self.passed(b, TOKEN, [key] * 110), scope)
+
     def test_the_overshoot_is_what_passes_between_exchanges(self):
         self.start_store()
         nodes = self.start_nodes(3)
