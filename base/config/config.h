@@ -15,6 +15,12 @@ enum config_problem_rank {
     CONFIG_PROBLEM_OTHER,
 };
 
+// Marks the part of a problem's format that repeats text of the offending value. That part is
+// masked if the value is a secret.
+#define CONFIG_QUOTE(format) CONFIG_QUOTE_BEGIN format CONFIG_QUOTE_END
+#define CONFIG_QUOTE_BEGIN   "\002"
+#define CONFIG_QUOTE_END     "\003"
+
 // One thing wrong with a file. Lines and columns count from 1; 0 where there is no place.
 struct config_problem {
     uint32_t line;
@@ -22,6 +28,7 @@ struct config_problem {
     char *words;   // the offending words as the file has them; may be empty
     char *message; // what is wrong
     char *remedy;  // what to do
+    char *masked;  // both, without what they quote of the value; NULL: they quote nothing
     enum config_problem_rank rank;
     char *file; // owned; NULL: the text that was read
     // These two identify the problem, whatever its wording and wherever its text is stored.

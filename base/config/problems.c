@@ -6,6 +6,7 @@
 
 #include "base/bytes/escape.h"
 #include "base/check.h"
+#include "base/config/edit/secrets.h"
 #include "base/config/problem_label.h"
 
 #define WORDS_BYTES_MAX 80u
@@ -37,6 +38,54 @@ static char *printable_words(const char *words)
     return copy;
 }
 
+// Returns a copy of the text without the marks of CONFIG_QUOTE(). With `masks`, a mask replaces
+// each marked part.
+static char *without_marks(const char *text, bool masks)
+{
+    char *copy;
+    size_t size;
+    FILE *out = open_memstream(&copy, &size);
+    CHECK(out);
+    for (bool is_quote = false; *text; text++) {
+        if (*text == CONFIG_QUOTE_BEGIN[0] && masks)
+            fputs(CONFIG_MASK, out);
+        if (strchr(CONFIG_QUOTE_BEGIN CONFIG_QUOTE_END "\n", *text))
+            is_quote = *text == CONFIG_QUOTE_BEGIN[0];
+        if (!strchr(CONFIG_QUOTE_BEGIN CONFIG_QUOTE_END, *text) && !(is_quote && masks))
+            fputc(*text, out);
+    }
+    CHECK(fclose(out) == 0);
+    return copy;
+}
+
+// Takes over `text`, which has the message and the remedy.
+static void set_text(struct config_problem *problem, char *text)
+{
+    char *newline = strchr(text, '\n');
+    CHECK(newline);
+    problem->message = text;
+    problem->remedy = strdup(newline + 1);
+    CHECK(problem->remedy);
+    *newline = '\0';
+    blank_controls(problem->message);
+    blank_controls(problem->remedy);
+}
+
+void problem_mask(struct config_problem *problem)
+{
+    if (problem->masked) {
+        free(problem->message);
+        free(problem->remedy);
+        set_text(problem, problem->masked);
+        problem->masked = NULL;
+    }
+    if (!problem->words[0])
+        return;
+    free(problem->words);
+    problem->words = strdup(CONFIG_MASK);
+    CHECK(problem->words);
+}
+
 void problems_add(struct config_problems *problems, uint32_t line, uint32_t column,
                   const char *words, const char *format, ...)
 {
@@ -57,17 +106,14 @@ void problems_add(struct config_problems *problems, uint32_t line, uint32_t colu
     problem->column = column;
     problem->words = printable_words(words);
 
+    char *marked;
     va_list arguments;
     va_start(arguments, format);
-    CHECK(vasprintf(&problem->message, format, arguments) >= 0);
+    CHECK(vasprintf(&marked, format, arguments) >= 0);
     va_end(arguments);
-    char *newline = strchr(problem->message, '\n');
-    CHECK(newline);
-    problem->remedy = strdup(newline + 1);
-    CHECK(problem->remedy);
-    *newline = '\0';
-    blank_controls(problem->message);
-    blank_controls(problem->remedy);
+    problem->masked = strstr(marked, CONFIG_QUOTE_BEGIN) ? without_marks(marked, true) : NULL;
+    set_text(problem, without_marks(marked, false));
+    free(marked);
 }
 
 static int by_place(const void *left, const void *right)
@@ -128,6 +174,7 @@ void config_problems_fini(struct config_problems *problems)
         free(problems->items[i].words);
         free(problems->items[i].message);
         free(problems->items[i].remedy);
+        free(problems->items[i].masked);
     }
     free(problems->items);
     *problems = (struct config_problems){.items = NULL};

@@ -10,6 +10,9 @@ __attribute__((format(printf, 5, 6))) void problems_add(struct config_problems *
                                                         uint32_t line, uint32_t column,
                                                         const char *words, const char *format, ...);
 
+// Masks the problem's words, and the parts that its format has marked with CONFIG_QUOTE().
+void problem_mask(struct config_problem *problem);
+
 // Sets the rank of the problems from index `first` on.
 void problems_rank(struct config_problems *problems, uint32_t first, enum config_problem_rank rank);
 

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/config/anchors_priv.h"
 #include "base/config/edit/secrets_priv.h"
+#include "base/config/problems_priv.h"
 #include "base/config/read_priv.h"
 
 enum use {
@@ -280,39 +281,11 @@ bool secrets_find(struct span text, struct arena *arena, struct secrets *secrets
     return true;
 }
 
-// Replaces all that follows the first `open` with a mask and `close`.
-static void mask_rest(char **text, const char *open, const char *close)
-{
-    const char *start = strstr(*text, open);
-    if (!start)
-        return;
-    char *masked = NULL;
-    int kept = (int)(start + strlen(open) - *text);
-    CHECK(asprintf(&masked, "%.*s" CONFIG_MASK "%s", kept, *text, close) >= 0);
-    free(*text);
-    *text = masked;
-}
-
-static void mask_words(struct config_problem *problem)
-{
-    if (strstr(problem->message, "unknown variable `{")) {
-        mask_rest(&problem->message, "`{", "}`");
-        mask_rest(&problem->remedy, "`{{", "}}`");
-        if (strncmp(problem->remedy, "did you mean", strlen("did you mean")) == 0)
-            mask_rest(&problem->remedy, ":", "}`?"); // the suggestion repeats an argument
-    }
-    if (!problem->words[0])
-        return;
-    free(problem->words);
-    problem->words = strdup(CONFIG_MASK);
-    CHECK(problem->words);
-}
-
 static void mask_words_at(struct config_problems *problems, const struct tree_node *node)
 {
     for (uint32_t i = 0; i < problems->count; i++) {
         if (problems->items[i].line == node->line && problems->items[i].column == node->column)
-            mask_words(&problems->items[i]);
+            problem_mask(&problems->items[i]);
     }
 }
 
@@ -359,6 +332,6 @@ void secrets_mask_words(struct config_problems *problems, struct span text,
         uint32_t line = problems->items[i].line;
         if (looks_secret(line_of(text, line)) ||
             (line > 1 && looks_secret(line_of(text, line - 1))))
-            mask_words(&problems->items[i]);
+            problem_mask(&problems->items[i]);
     }
 }

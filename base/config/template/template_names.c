@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "base/bytes/nearest.h"
+#include "base/config/config.h"
 #include "base/config/model/listeners.h"
 #include "base/config/template/template_priv.h"
 
@@ -198,13 +199,15 @@ static bool bind_capture(struct template_part *part, const struct config_http_ro
     const int size = (int)part->text.size;
     const char *name = (const char *)part->text.data;
     if (!route || !config_route_has_paths(route))
-        return template_fail(errbuf,
-                             "capture `%.*s` has no path pattern\nuse it in a route with "
-                             "`path-regex`, or with `paths: [/prefix/*]`",
-                             size, name);
+        return template_fail(
+            errbuf,
+            "capture `" CONFIG_QUOTE("%.*s") "` has no path pattern\nuse it in a route with "
+                                             "`path-regex`, or with `paths: [/prefix/*]`",
+            size, name);
     if (route->prefix_count > 0 && (size != 1 || name[0] != '1'))
         return template_fail(errbuf,
-                             "`path-prefixes` has no capture `%.*s`\nthe rest of the path is `{1}`",
+                             "`path-prefixes` has no capture `" CONFIG_QUOTE(
+                                 "%.*s") "`\nthe rest of the path is `{1}`",
                              size, name);
     uint32_t number = route->prefix_count > 0;
     for (uint32_t i = 0; i < route->path_count + route->pattern_count; i++) {
@@ -214,14 +217,16 @@ static bool bind_capture(struct template_part *part, const struct config_http_ro
                                  : find_group(pattern, part->text);
         if (found == 0)
             return template_fail(errbuf,
-                                 "`%.100s` has no capture `%.*s`\nput a group in `path-regex`, as "
-                                 "in `^/users/([0-9]+)`; the `*` of `paths` is `{1}`",
+                                 "`%.100s` has no capture `" CONFIG_QUOTE(
+                                     "%.*s") "`\nput a group in `path-regex`, as "
+                                             "in `^/users/([0-9]+)`; the `*` of `paths` is `{1}`",
                                  route->name[0] ? pattern : "regex", // a map's is a secret
                                  size, name);
         if (found > TEMPLATE_CAPTURES_MAX || (number > 0 && found != number))
             return template_fail(errbuf,
-                                 "capture `%.*s` must be the same one of the first nine groups in "
-                                 "each pattern\nwrite other groups as `(?:...)`",
+                                 "capture `" CONFIG_QUOTE(
+                                     "%.*s") "` must be the same one of the first nine groups in "
+                                             "each pattern\nwrite other groups as `(?:...)`",
                                  size, name);
         number = found;
     }
@@ -281,11 +286,16 @@ void template_explain_unknown(struct span name, const struct config_http_route *
         shown[size] = isprint(name.data[size]) ? (char)name.data[size] : '?';
     shown[size] = '\0';
     snprintf(word, sizeof(word), "%s", shown + (shown[0] == '$'));
+    char quote[sizeof(shown) + 2], argument[sizeof(shown) + 2] = "";
+    snprintf(quote, sizeof(quote), CONFIG_QUOTE("%s"), shown);
     if (suggest(word, route, advice, sizeof(advice))) {
+        size_t name_size = strcspn(advice, ":");
+        if (advice[name_size] == ':') // the argument comes from the value
+            snprintf(argument, sizeof(argument), CONFIG_QUOTE("%.63s"), advice + ++name_size);
         template_fail(errbuf,
-                      "unknown variable `{%s}`\ndid you mean `{%s}`? For literal braces, write "
+                      "unknown variable `{%s}`\ndid you mean `{%.*s%s}`? For literal braces, write "
                       "`{{%s}}`",
-                      shown, advice, shown);
+                      quote, (int)name_size, advice, argument, quote);
         return;
     }
     size = 0;
@@ -295,5 +305,5 @@ void template_explain_unknown(struct span name, const struct config_http_route *
     template_fail(errbuf,
                   "unknown variable `{%s}`\nthe variables are %sand 1 to 9; for literal braces, "
                   "write `{{%s}}`",
-                  shown, advice, shown);
+                  quote, advice, quote);
 }

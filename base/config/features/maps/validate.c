@@ -129,7 +129,8 @@ void validate_map_names(struct reader *reader, char *const *field, const void *r
             summary->is_used = true;
         else
             complain(reader, validate_node_of(reader, field, record),
-                     "no map has the name `%.*s`\nwrite the name of an item in `maps`, or add one",
+                     "no map has the name `" CONFIG_QUOTE(
+                         "%.*s") "`\nwrite the name of an item in `maps`, or add one",
                      (int)part.text.size, (const char *)part.text.data);
     }
 }

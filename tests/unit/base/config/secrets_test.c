@@ -208,6 +208,8 @@ static void problems_do_not_quote_secrets(void **state)
         OVERRIDES("{k4711: 1/s}"),
         ANSWERED("'{a4711}'"),
         ANSWERED("'{heder:4711}'"),
+        ANSWERED("'{capture:a4711}'"),
+        ANSWERED("'{map:a4711}'"),
     };
     for (size_t i = 0; i < COUNT_OF(texts); i++) {
         struct config_problems problems;
