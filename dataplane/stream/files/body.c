@@ -2,7 +2,8 @@
 // the page cache to a plain socket. No part is larger than the client takes at once.
 //
 // The file may change meanwhile, and so may spliced pages that wait in the socket. The last part
-// is therefore read after the client has acknowledged those, and sent only if the file is intact.
+// is therefore read after the client has acknowledged those. It is sent only if the bytes that
+// ended the file when the response began are still the same.
 // docs/design/proxy.md#large-files
 #include <fcntl.h>
 
@@ -11,37 +12,13 @@
 #include "base/transport/splice.h"
 #include "dataplane/stream/files/transfer_priv.h"
 
-#define TAIL_SIZE  WINDOW_MIN // the last part has at least this many bytes
+#define TAIL_SIZE  WINDOW_MIN // of the file's end that is compared, and the least for the last part
 #define SPLICE_MIN FILE_READ_MAX
 #define SPLICE_MAX (1U << 20) // the default of fs.pipe-max-size
 // A full segment follows the spliced bytes, so the client does not delay their acknowledgement.
 #define UNSPLICED_END (2 * FILE_READ_MAX)
 #define DISTANT_US    1000U
 #define POLL_MAX_NS   (50 * NANOSECONDS_PER_MILLISECOND)
-
-static uint32_t crc_of_tail(const struct file_reader *reader, uint32_t size)
-{
-    return crc32c(0, span_of(reader->buffer->data + size - TAIL_SIZE, TAIL_SIZE));
-}
-
-// Returns true if the file is unchanged, or has only been appended to, as a log is. Renaming or
-// removing it changes neither time nor size. The reader has the last part, of `size` bytes.
-static bool is_intact(const struct transfer *transfer, uint32_t size)
-{
-    const struct file_reader *reader = transfer->reader;
-    const struct statx *before = &reader->status;
-    struct statx now;
-    if (statx(reader->fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_BASIC_STATS, &now) < 0)
-        return false;
-    if (size >= TAIL_SIZE && crc_of_tail(reader, size) != transfer->body.tail_crc)
-        return false;
-    static const uint8_t padding[512]; // ends all versions of an archive or a disk image
-    if (now.stx_size > before->stx_size)
-        return size >= TAIL_SIZE &&
-               memcmp(reader->buffer->data + size - sizeof(padding), padding, sizeof(padding)) != 0;
-    return now.stx_size == before->stx_size && now.stx_mtime.tv_sec == before->stx_mtime.tv_sec &&
-           now.stx_mtime.tv_nsec == before->stx_mtime.tv_nsec;
-}
 
 static void fail(struct exchange *exchange, const char *cause)
 {
@@ -60,15 +37,75 @@ static bool start_read(struct exchange *exchange, uint64_t offset, uint64_t size
     return false;
 }
 
-// The read of the last part reports any error.
-static void tail_read(void *owner, int32_t result)
+static void fail_as_modified(struct exchange *exchange)
 {
-    struct transfer *transfer = transfer_of(owner);
-    if (result == TAIL_SIZE)
-        transfer->body.tail_crc = crc_of_tail(transfer->reader, TAIL_SIZE);
-    buffer_release(exchange_scratch(owner)->buffers, transfer->reader->buffer);
-    transfer->reader->buffer = NULL;
+    fail(exchange, "the file was modified while it was being sent; replace files by renaming");
+}
+
+// Starts to read what was the end of the file when it was opened.
+static bool read_tail(struct exchange *exchange, void (*done)(void *owner, int32_t result))
+{
+    uint64_t end = transfer_of(exchange)->reader->status.stx_size, size = min_u64(end, TAIL_SIZE);
+    return start_read(exchange, end - size, size, done);
+}
+
+// Returns the checksum of that read, and releases its buffer.
+static uint32_t take_tail_crc(struct exchange *exchange, int32_t result)
+{
+    struct file_reader *reader = transfer_of(exchange)->reader;
+    uint32_t crc = crc32c(0, span_of(reader->buffer->data, (size_t)MAX(result, 0)));
+    buffer_release(exchange_scratch(exchange)->buffers, reader->buffer);
+    reader->buffer = NULL;
+    return crc;
+}
+
+static void tail_noted(void *owner, int32_t result)
+{
+    transfer_of(owner)->body.tail_crc = take_tail_crc(owner, result);
     exchange_flow(owner);
+}
+
+static void send_last_part(struct exchange *exchange)
+{
+    struct file_body *body = &transfer_of(exchange)->body;
+    const struct body_slice slice = {.data = body->last_part, .end = true};
+    body->last_part = (struct piece){0};
+    if (exchange_send_body(exchange, &slice))
+        exchange_finish(exchange, true);
+    else
+        exchange_refuse(exchange, REFUSAL_NO_MEMORY);
+}
+
+// A guess: a write that keeps the tail counts as an append or a `touch`. If that is wrong, the
+// client gets bytes of both versions, as from a server that checks nothing.
+static void tail_compared(void *owner, int32_t result)
+{
+    if (take_tail_crc(owner, result) != transfer_of(owner)->body.tail_crc || result <= 0)
+        fail_as_modified(owner);
+    else
+        send_last_part(owner);
+}
+
+static bool is_same_time(struct statx_timestamp a, struct statx_timestamp b)
+{
+    return a.tv_sec == b.tv_sec && a.tv_nsec == b.tv_nsec;
+}
+
+// Every write sets ctime, so most files need no second read of their tail.
+static void send_last_part_if_intact(struct exchange *exchange)
+{
+    const struct file_reader *reader = transfer_of(exchange)->reader;
+    const struct statx *before = &reader->status;
+    struct statx now;
+    bool is_same =
+        statx(reader->fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_BASIC_STATS, &now) == 0 &&
+        now.stx_size == before->stx_size && is_same_time(now.stx_mtime, before->stx_mtime);
+    if (is_same && is_same_time(now.stx_ctime, before->stx_ctime))
+        send_last_part(exchange);
+    else if (!is_same && exchange->stream.route->files.abort_on_change == CONFIG_ON)
+        fail_as_modified(exchange);
+    else
+        (void)read_tail(exchange, tail_compared);
 }
 
 // The headers wait for the first part, so a file that cannot be read still gets an error status.
@@ -76,27 +113,23 @@ static void part_read(void *owner, int32_t result)
 {
     struct exchange *exchange = owner;
     struct transfer *transfer = transfer_of(exchange);
-    struct http_range *range = &transfer->range;
     if (result <= 0)
         return fail(exchange, result < 0 ? strerror(-result)
                                          : "the file was truncated while it was being sent");
-    uint32_t size = (uint32_t)result;
-    const struct body_slice slice = {.data = {.buffer = transfer->reader->buffer, .size = size},
-                                     .end = range->first + size == range->end};
     bool is_first = exchange->state == EXCHANGE_HANDLING;
     if (is_first && !file_response_send_headers(exchange))
         return exchange_refuse(exchange, REFUSAL_NO_MEMORY);
-    if (!is_first && slice.end && !is_intact(transfer, size))
-        return fail(exchange, "the file was modified while it was being sent; replace files by "
-                              "renaming");
-    range->first += size;
+    const struct body_slice slice = {
+        .data = {.buffer = transfer->reader->buffer, .size = (uint32_t)result}};
     transfer->reader->buffer = NULL;
+    transfer->range.first += slice.data.size;
+    if (transfer->range.first == transfer->range.end) {
+        transfer->body.last_part = slice.data;
+        return is_first ? send_last_part(exchange) : send_last_part_if_intact(exchange);
+    }
     if (!exchange_send_body(exchange, &slice))
         exchange_refuse(exchange, REFUSAL_NO_MEMORY);
-    else if (slice.end)
-        exchange_finish(exchange, true);
-    else if (!is_first || range->end < TAIL_SIZE ||
-             start_read(exchange, range->end - TAIL_SIZE, TAIL_SIZE, tail_read))
+    else if (!is_first || read_tail(exchange, tail_noted))
         exchange_flow(exchange);
 }
 

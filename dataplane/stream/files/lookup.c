@@ -49,6 +49,7 @@ void lookup_release(struct exchange *exchange)
     transfer->listing = NULL;
     if (transfer->body.spliced_to)
         timer_cancel(transport_timers(exchange->stream.env->transport), &transfer->body.timer);
+    piece_drop(exchange_scratch(exchange)->buffers, &transfer->body.last_part);
     if (transfer->reader)
         file_reader_close(transfer->reader);
     transfer->reader = NULL;

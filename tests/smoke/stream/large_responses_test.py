@@ -33,16 +33,16 @@ def rename_over(path, size):
     os.rename(f"{path}.new", path)
 
 
-# name: (the change, whether a running download completes)
+# name: (the change, whether a running download completes by default and with `abort-on-change`)
 CHANGES = {
-    "renamed over": (rename_over, True),
-    "removed": (lambda path, size: os.unlink(path), True),
-    "chmod": (lambda path, size: os.chmod(path, 0o600), True),
-    "appended": (lambda path, size: write(path, "ab", b"more"), True),
-    "truncated": (lambda path, size: os.truncate(path, size // 2 + 7), False),
-    "overwritten": (lambda path, size: write(path, "r+b", b"n" * (size // 2)), False),
-    "copied over": (lambda path, size: write(path, "wb", b"n" * size), False),
-    "copied over by a larger file": (lambda path, size: write(path, "wb", b"n" * 2 * size), False),
+    "renamed over": (rename_over, True, True),
+    "removed": (lambda path, size: os.unlink(path), True, True),
+    "chmod": (lambda path, size: os.chmod(path, 0o600), True, True),
+    "appended": (lambda path, size: write(path, "ab", b"more"), True, False),
+    "touched": (lambda path, size: os.utime(path), True, False),
+    "truncated": (lambda path, size: os.truncate(path, size // 2 + 7), False, False),
+    "copied over": (lambda path, size: write(path, "wb", b"n" * size), False, False),
+    "copied over by more": (lambda path, size: write(path, "wb", b"n" * 2 * size), False, False),
 }
 
 
@@ -62,7 +62,7 @@ class LargeResponses(StreamTest):
         self.enterContext(Server(self.here, (HOST, ORIGIN_PORT), Origin))
         self.disk = pathlib.Path(self.lab.path(self.id()))
 
-    def plane(self, host=HOST, **limits):
+    def plane(self, host=HOST, files=(), **limits):
         return self.new_plane(configuration(
             cache={"memory": "64MiB", "disk": {"path": str(self.disk), "size": "16MiB"}},
             certificates=[{"name": "site", **self.authority.issue("site", HOST)}],
@@ -70,7 +70,8 @@ class LargeResponses(StreamTest):
                        {"name": "secure", "address": f"{HOST}:{SECURE}",
                         "tls": {"certificates": ["site"]}}],
             backends=[backend("app", ORIGIN_PORT)],
-            routes=[{"name": "file", "paths": ["/file"], "files": {"root": str(self.disk.parent)}},
+            routes=[{"name": "file", "paths": ["/file"],
+                     "files": {"root": str(self.disk.parent), **dict(files)}},
                     {"name": "all", "backend": "app", "cache": "on"}]))
 
     def start(self, plane):
@@ -81,7 +82,7 @@ class LargeResponses(StreamTest):
         sockets = self.here.run("ss", "-Htn", "state", "established", f"sport = {PLAIN}").stdout
         return sum(map(int, sockets.split()[1::4]))
 
-    def begin_download(self, size, byte=b"o"):
+    def begin_download(self, size, byte=b"o", headers=()):
         """Returns the file's path, and a response of which the socket has all that it takes."""
         path = self.file("file", byte * size)
         os.utime(path, (0, 0))
@@ -91,30 +92,39 @@ class LargeResponses(StreamTest):
         connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16384)
         connection.sock.settimeout(60)
         connection.sock.connect((HOST, PLAIN))
-        connection.request("GET", "/file")
+        connection.request("GET", "/file", headers=dict(headers))
         wait_until(lambda: self.queued_bytes() > 1.8 * MIB, 30, "a full send buffer")
         return path, connection.getresponse()
 
-    def test_a_file_that_changes_is_sent_as_it_was_or_not_completed(self):
-        self.start(self.plane())
+    def check_changes(self, is_strict):
+        self.start(self.plane(files={"abort-on-change": is_strict}))
         for size in (2 * MIB, 9 * MIB + 1):  # within the send buffer, and beyond it
-            for name, (change, completes) in CHANGES.items():
+            for name, (change, *completes) in CHANGES.items():
                 with self.subTest(name, size=size):
                     path, response = self.begin_download(size)
                     change(path, size)
-                    if completes:
+                    if completes[is_strict]:
                         self.assertTrue(response.read() == b"o" * size)
                     else:
                         self.assertRaises((ConnectionError, http.client.IncompleteRead),
                                           response.read)
 
-    def test_neither_padding_nor_a_restored_time_hides_an_overwrite(self):
+    def test_a_file_that_changes_is_sent_as_it_was_or_not_completed(self):
+        self.check_changes(False)
+
+    def test_abort_on_change_allows_no_write(self):
+        self.check_changes(True)
+
+    def test_a_range_is_judged_by_the_old_end_of_its_file(self):
         self.start(self.plane())
-        for content in (b"n" * MIB + bytes(2 * MIB), b"n" * 2 * MIB):
-            path, response = self.begin_download(2 * MIB, b"\0")
-            write(path, "r+b", content)
-            os.utime(path, (0, 0))
-            self.assertRaises((ConnectionError, http.client.IncompleteRead), response.read)
+        first_half = {"Range": f"bytes=0-{2 * MIB - 1}"}
+        path, response = self.begin_download(4 * MIB, b"\0", first_half)
+        write(path, "ab", b"more")
+        self.assertTrue(response.read() == bytes(2 * MIB))
+        path, response = self.begin_download(4 * MIB, b"\0", first_half)
+        write(path, "r+b", b"n" * MIB + bytes(2 * MIB) + b"n" * MIB)
+        os.utime(path, (0, 0))  # a restored time hides nothing
+        self.assertRaises((ConnectionError, http.client.IncompleteRead), response.read)
 
     def test_the_kernel_sends_the_pages_of_the_file_itself(self):
         self.start(self.plane())
@@ -139,7 +149,7 @@ class LargeResponses(StreamTest):
             connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
             connection.request("GET", "/file")
             response = connection.getresponse()
-        write(path, "r+b", bytes(MIB))
+        write(path, "r+b", bytes(24 * MIB))
         self.assertRaises((ConnectionError, http.client.IncompleteRead), response.read)
 
     def test_a_client_that_never_acknowledges_the_pages_times_out(self):

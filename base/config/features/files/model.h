@@ -31,6 +31,7 @@ struct config_files {
     char *default_type; // NULL: application/octet-stream
     struct config_reroute if_found;
     enum config_switch strip_prefix, follow_symlinks, dot_files, list_directories;
+    enum config_switch abort_on_change;
 };
 
 extern const struct schema_record schema_reroute;

@@ -144,6 +144,11 @@ static const struct schema_field files_fields[] = {
      SWITCH_AT(config_files, list_directories),
      .absent = "off",
      .help = "Lists the names in a directory that has no index file."},
+    {.key = "abort-on-change",
+     SWITCH_AT(config_files, abort_on_change),
+     .absent = "off",
+     .help = "Breaks off a download after [any write](../topics/files.md#large-files) to its file, "
+             "also an append or a `touch`."},
     {.key = "types",
      RECORDS_AT(config_files, types, type_count, &media_type_record),
      .items_max = 1024,
