@@ -260,6 +260,37 @@ static void a_check_survives_a_reload(void **unused)
     assert_int_equal(content_read(client), 200);
 }
 
+static void a_response_with_a_renewed_cookie_is_private(void **unused)
+{
+    configure("", "response-headers: [{name: Cache-Control, value: 's-maxage=9', add: true}],");
+    for (int renews = 0; renews < 2; renews++) {
+        request("GET /admin/a.css", "\r\n");
+        respond(receive_at(VERIFIER),
+                renews ? APPROVAL "Set-Cookie: s=2\r\n\r\n" : APPROVAL "\r\n");
+        respond(receive_at(APP),
+                "HTTP/1.1 200 OK\r\n" CLOSES "Cache-Control: public, max-age=60\r\n"
+                "CDN-Cache-Control: max-age=9\r\nContent-Length: 0\r\n\r\n");
+        assert_int_equal(content_read(client), 200);
+        assert_int_equal(strstr(received.head, "s-maxage") == NULL, renews);
+        assert_int_equal(strstr(received.head, "CDN-Cache-Control") == NULL, renews);
+        assert_int_equal(strstr(received.head, "public") == NULL, renews);
+    }
+    assert_string_equal(content_header("Cache-Control"), "private, max-age=60");
+}
+
+static void an_approval_that_weir_cannot_follow_admits_nobody(void **unused)
+{
+    char verdict[2048], *end = stpcpy(verdict, APPROVAL);
+    for (int i = 0; i < 33; i++)
+        end = stpcpy(end, "Remote-Groups: a\r\n");
+    stpcpy(end, "\r\n");
+    configure("", "");
+    request("GET /admin/", "\r\n");
+    assert_int_equal(status_after(verdict), 503);
+    request("GET /admin/", "\r\n");
+    assert_int_equal(status_after(APPROVAL "X-Accel-Redirect: /denied\r\n\r\n"), 503);
+}
+
 #define FORWARD_TEST(test) cmocka_unit_test_setup_teardown(test, content_open, close_all)
 
 int main(void)
@@ -275,6 +306,8 @@ int main(void)
         FORWARD_TEST(a_failed_verifier_admits_nobody),
         FORWARD_TEST(a_client_that_leaves_cancels_the_check),
         FORWARD_TEST(a_check_survives_a_reload),
+        FORWARD_TEST(a_response_with_a_renewed_cookie_is_private),
+        FORWARD_TEST(an_approval_that_weir_cannot_follow_admits_nobody),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

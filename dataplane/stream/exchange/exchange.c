@@ -10,6 +10,7 @@
 #include "dataplane/stream/exchange/mirror.h"
 #include "dataplane/stream/filter/auth/identity_headers.h"
 #include "dataplane/stream/filter/compress.h"
+#include "dataplane/stream/filter/header_values.h"
 
 // A request without valid headers has no route, and gets the chain of its listener.
 static void ensure_chain(struct exchange *exchange)
@@ -129,6 +130,8 @@ enum error exchange_edit_headers(struct exchange *exchange, struct http_message 
             header_edits_add(edits, HTTP_SET, "X-Request-Id", id);
     }
     filter_run_response_headers(&exchange->filters, &exchange->stream, response, edits);
+    if (exchange->stream.authentication.sets_cookie) // a cache further on would share the session
+        header_edits_make_private(edits, response);
     return ERROR_NONE;
 }
 

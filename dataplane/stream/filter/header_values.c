@@ -1,5 +1,9 @@
 #include "dataplane/stream/filter/header_values.h"
 
+#include "base/bytes/byte_writer.h"
+
+#define DIRECTIVES_SIZE_MAX 256U
+
 struct header_values header_values_of(const struct http_message *message,
                                       const struct header_edits *edits, enum http_field_id id)
 {
@@ -55,4 +59,29 @@ void header_edits_remove(struct header_edits *edits, const struct http_message *
     header_edits_drop(edits, edits->count, name);
     if (http_find_name(message, span_of_string(name), NULL))
         header_edits_add(edits, HTTP_REMOVE, name, span_of("", 0));
+}
+
+void header_edits_make_private(struct header_edits *edits, const struct http_message *response)
+{
+    // These take precedence over Cache-Control in some caches.
+    static const char *const targeted[] = {"CDN-Cache-Control", "Cloudflare-CDN-Cache-Control",
+                                           "Surrogate-Control", "X-Accel-Expires"};
+    struct byte_writer out =
+        byte_writer_of(header_edits_reserve(edits, DIRECTIVES_SIZE_MAX), DIRECTIVES_SIZE_MAX);
+    struct header_values values = header_values_of(response, edits, HTTP_CACHE_CONTROL);
+    bytes_put_string(&out, "private");
+    for (struct span list, directive; (list = next_value(&values)).size > 0;) {
+        while (http_list_next(&list, &directive)) {
+            if (http_starts_with(directive, "public") || http_starts_with(directive, "private") ||
+                http_starts_with(directive, "s-maxage"))
+                continue;
+            bytes_put_string(&out, ", ");
+            bytes_put(&out, directive);
+        }
+    }
+    header_edits_drop(edits, edits->count, "Cache-Control");
+    header_edits_add(edits, HTTP_SET, "Cache-Control",
+                     out.failed ? span_of_string("private, no-store") : bytes_written(&out));
+    for (size_t i = 0; i < COUNT_OF(targeted); i++)
+        header_edits_remove(edits, response, targeted[i]);
 }

@@ -23,3 +23,5 @@ struct span header_first_value(const struct http_message *message, const struct 
 // Removes a header, whether the message or an edit has it.
 void header_edits_remove(struct header_edits *edits, const struct http_message *message,
                          const char *name);
+// Keeps shared caches from storing a response. The directives for the browser stay.
+void header_edits_make_private(struct header_edits *edits, const struct http_message *response);

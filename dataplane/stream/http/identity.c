@@ -13,8 +13,9 @@ static void put_text(struct identity_builder *builder, struct span text)
 
 bool identity_begin(struct identity_builder *builder, struct span user)
 {
-    builder->size = 0;
-    if (user.size >= IDENTITY_TEXT_MAX)
+    builder->size = builder->name_size = 0;
+    builder->is_too_large = user.size >= IDENTITY_NAME_MAX;
+    if (builder->is_too_large)
         return false;
     put_text(builder, user);
     if (user.size > 0 && user.data[0] == ' ')
@@ -26,15 +27,28 @@ bool identity_begin(struct identity_builder *builder, struct span user)
 
 void identity_add(struct identity_builder *builder, struct span name, struct span value)
 {
-    if (name.size + value.size + 2 > IDENTITY_TEXT_MAX - builder->size)
+    uint16_t shared = 0;
+    while (shared < MIN(name.size, builder->name_size) &&
+           name.data[shared] == builder->name[shared])
+        shared++;
+    struct span rest = span_of(name.data + shared, name.size - shared);
+    builder->is_too_large |=
+        name.size > IDENTITY_NAME_MAX ||
+        sizeof(shared) + rest.size + value.size + 2 > IDENTITY_TEXT_MAX - builder->size;
+    if (builder->is_too_large)
         return;
-    put_text(builder, name);
+    memcpy(builder->name + shared, rest.data, rest.size);
+    builder->name_size = (uint32_t)name.size;
+    memcpy(builder->text + builder->size, &shared, sizeof(shared));
+    builder->size += sizeof(shared);
+    put_text(builder, rest);
     put_text(builder, value);
 }
 
 struct identity *identity_finish(const struct identity_builder *builder)
 {
-    struct identity *identity = malloc(sizeof(*identity) + builder->size);
+    struct identity *identity =
+        builder->is_too_large ? NULL : malloc(sizeof(*identity) + builder->size);
     if (!identity)
         return NULL;
     *identity = (struct identity){.references = 1, .size = builder->size};
@@ -60,12 +74,23 @@ bool identity_claim(const struct identity *identity, struct span name, uint32_t 
 {
     if (!identity)
         return false;
+    size_t matched = *at == 0 ? 0 : name.size; // bytes of `name` that start the previous name
     if (*at == 0)
         next_text(identity, at);
     while (*at < identity->size) {
-        bool found = span_equal(next_text(identity, at), name);
+        uint16_t shared;
+        memcpy(&shared, identity->text + *at, sizeof(shared));
+        *at += sizeof(shared);
+        struct span rest = next_text(identity, at);
         *value = next_text(identity, at);
-        if (found)
+        if (shared > matched)
+            continue;
+        size_t size = shared + rest.size;
+        for (matched = shared; matched < MIN(size, name.size); matched++) {
+            if (rest.data[matched - shared] != name.data[matched])
+                break;
+        }
+        if (matched == size && matched == name.size)
             return true;
     }
     return false;

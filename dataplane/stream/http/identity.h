@@ -4,25 +4,29 @@
 
 #include "base/bytes/span.h"
 
-#define IDENTITY_TEXT_MAX 16384U
+#define IDENTITY_NAME_MAX 16384U // of a user or a claim
+#define IDENTITY_TEXT_MAX 65536U
 
 struct identity {
     uint32_t references;
     uint32_t size;
-    char text[]; // the user, then each claim's name and value; all are terminated
+    // The user, and then the claims. Each has a uint16_t for the bytes that its name shares with
+    // the name before it, the rest of the name, and the value. All texts are terminated.
+    char text[];
 };
 
 struct identity_builder {
-    uint32_t size;
+    uint32_t size, name_size;
+    bool is_too_large;               // a claim did not fit
+    uint8_t name[IDENTITY_NAME_MAX]; // of the last claim
     char text[IDENTITY_TEXT_MAX];
 };
 
 // Control characters become `?`, so every text is valid in a header. So do spaces at either end of
 // the user name, which a server would strip. Returns false if the name is too long.
 bool identity_begin(struct identity_builder *builder, struct span user);
-// A claim that does not fit is left out.
 void identity_add(struct identity_builder *builder, struct span name, struct span value);
-// Returns one reference, or NULL if out of memory.
+// Returns one reference. Returns NULL if out of memory, or if the builder `is_too_large`.
 struct identity *identity_finish(const struct identity_builder *builder);
 
 static inline struct identity *identity_acquire(struct identity *identity)

@@ -16,4 +16,5 @@ struct authentication_facts {
     const struct config_authentication *page_accepted_by; // the same of a fragment's page
     // The request has used up its single-use signature. This stays if the request starts again.
     bool spent_url_signature, spent_request_signature;
+    bool sets_cookie; // the response has a cookie from an authentication server
 };

@@ -165,18 +165,21 @@ static void add_groups(struct identity_builder *builder, struct span list, uint8
     }
 }
 
-// The user is in the first of the copied headers that has one. Each copied header is also a claim.
-// Routes decide by the groups, so those enter the identity first.
-static struct identity *read_identity(const struct forward *forward,
-                                      const struct http_message *response)
+// Returns false if the response has more than an identity and the server's request can hold. The
+// user is in the first of the copied headers that has one. Each copied header is also a claim.
+static bool read_identity(const struct forward *forward, const struct http_message *response,
+                          struct identity **identity)
 {
     const struct copied_header *headers[LINES_MAX], *user_header = NULL;
     struct span values[LINES_MAX], user = span_of(NULL, 0);
     uint32_t count = 0;
-    for (uint32_t i = 0; i < response->field_count && count < LINES_MAX; i++) {
-        const struct copied_header *header = headers[count] = copied_as(forward, response, i);
+    for (uint32_t i = 0; i < response->field_count; i++) {
+        const struct copied_header *header = copied_as(forward, response, i);
         if (!header)
             continue;
+        if (count == LINES_MAX)
+            return false;
+        headers[count] = header;
         struct span value = values[count++] = http_value(response, &response->fields[i]);
         if (header->has_user && value.size > 0 && (!user_header || header < user_header)) {
             user_header = header;
@@ -185,14 +188,26 @@ static struct identity *read_identity(const struct forward *forward,
     }
     struct identity_builder builder;
     if (!identity_begin(&builder, user))
-        return NULL;
+        return false;
     for (uint32_t i = 0; i < count; i++) {
         if (headers[i]->group_separator)
             add_groups(&builder, values[i], headers[i]->group_separator);
-    }
-    for (uint32_t i = 0; i < count; i++)
         identity_add(&builder, span_of(headers[i]->name, headers[i]->size), values[i]);
-    return identity_finish(&builder);
+    }
+    *identity = identity_finish(&builder);
+    return !builder.is_too_large;
+}
+
+// With X-Accel-Redirect, nginx lets another location decide, so that response approves nothing.
+static enum auth_result read_approval(struct auth_check *check, const struct http_message *response)
+{
+    if (http_find_name(response, span_of_string("x-accel-redirect"), NULL))
+        check->reason = "accel-redirect";
+    else if (!read_identity(check->shared, response, &check->identity))
+        check->reason = "too-large";
+    if (check->reason)
+        check->fault = AUTH_FAULT_SERVER;
+    return check->identity ? AUTH_ACCEPTED : AUTH_UNAVAILABLE;
 }
 
 // A script cannot use a login page, and expects a 401.
@@ -234,10 +249,8 @@ static enum auth_result verify(struct auth_check *check)
         check->fault = AUTH_FAULT_SERVER;
         return AUTH_UNAVAILABLE;
     }
-    if (response->status < 300) {
-        check->identity = read_identity(check->shared, response);
-        return check->identity ? AUTH_ACCEPTED : AUTH_UNAVAILABLE;
-    }
+    if (response->status < 300)
+        return read_approval(check, response);
     // nginx's auth_request passes no redirect, so servers that are made for it send one as a 401.
     const struct forward *forward = check->shared;
     if (response->status == 401 && (forward->login || http_has(response, HTTP_LOCATION)) &&
@@ -265,12 +278,11 @@ static void upstream_headers(struct auth_check *check, struct header_edits *edit
         if (forward->copied[i].is_standard)
             header_edits_add(edits, HTTP_REMOVE, forward->copied[i].name, span_of(NULL, 0));
     }
-    for (uint32_t i = 0, lines = 0; i < response->field_count && lines < LINES_MAX; i++) {
+    for (uint32_t i = 0; i < response->field_count; i++) {
         const struct copied_header *header = copied_as(forward, response, i);
         if (!header || http_same(span_of(header->name, header->size), span_of_string(USER_HEADER)))
             continue;
         header_edits_add(edits, HTTP_ADD, header->name, http_value(response, &response->fields[i]));
-        lines++;
     }
 }
 
@@ -285,6 +297,7 @@ static void response_headers(struct auth_check *check, struct header_edits *edit
     struct span url;
     if (check->stream->reply != &fetch->reply) {
         const struct http_field *field = NULL;
+        check->stream->authentication.sets_cookie |= http_has(response, HTTP_SET_COOKIE);
         for (uint32_t lines = 0;
              lines < LINES_MAX && (field = http_find(response, HTTP_SET_COOKIE, field)); lines++)
             header_edits_add(edits, HTTP_ADD, "Set-Cookie", http_value(response, field));

@@ -1,11 +1,11 @@
 #include "dataplane/stream/filter/auth/credentials/jwt.h"
 
 #include "base/bytes/text.h"
+#include "base/check.h"
 #include "base/os/clock.h"
 #include "dataplane/stream/filter/auth/credentials/jose_priv.h"
 
 #define SIGNATURE_BYTES_MAX 1024U // RSA with 8192 bits
-#define CLAIM_NAME_MAX      255U
 #define NUMBER_SIZE         32U
 
 struct parsed_token {
@@ -14,9 +14,9 @@ struct parsed_token {
     uint8_t signature_bytes[SIGNATURE_BYTES_MAX];
 };
 
-// Routes decide by these, so they enter an identity first. The longest lists come last.
-static const char *const first_claims[] = {"scope", "scp", "roles", "realm_access", "groups"};
-#define FIRST_CLAIM_COUNT COUNT_OF(first_claims)
+// The claims grow most as a list of `1e14`: each 5 bytes of it take 19 in an identity.
+_Static_assert(JWT_BYTES_MAX <= IDENTITY_NAME_MAX && JWT_BYTES_MAX / 4 * 3 * 5 <= IDENTITY_TEXT_MAX,
+               "an identity holds all claims of a token");
 
 const char *jwt_verdict_word(enum jwt_verdict verdict)
 {
@@ -139,14 +139,12 @@ static const json_t *find_claim(const json_t *object, const char *path)
 
 // `name` starts with the `size` bytes that name the enclosing object. A NULL `key` adds no more.
 // NOLINTNEXTLINE(misc-no-recursion): JOSE_DEPTH_MAX bounds it
-static void add_claim(struct identity_builder *builder, char name[static CLAIM_NAME_MAX + 1],
+static void add_claim(struct identity_builder *builder, char name[static JWT_BYTES_MAX],
                       size_t size, const char *key, json_t *value)
 {
     if (key)
-        size +=
-            (size_t)snprintf(name + size, CLAIM_NAME_MAX + 1 - size, "%s%s", size ? "." : "", key);
-    if (size == 0 || size > CLAIM_NAME_MAX)
-        return;
+        size += (size_t)snprintf(name + size, JWT_BYTES_MAX - size, "%s%s", size ? "." : "", key);
+    CHECK(size < JWT_BYTES_MAX); // the token has all its parts
     char number[NUMBER_SIZE];
     struct span text = scalar_text(value, number);
     if (text.data)
@@ -155,17 +153,6 @@ static void add_claim(struct identity_builder *builder, char name[static CLAIM_N
         add_claim(builder, name, size, NULL, json_array_get(value, i));
     for (void *at = json_object_iter(value); at; at = json_object_iter_next(value, at))
         add_claim(builder, name, size, json_object_iter_key(at), json_object_iter_value(at));
-}
-
-static void add_claims(struct identity_builder *builder, json_t *claims)
-{
-    char name[CLAIM_NAME_MAX + 1];
-    for (size_t i = 0; i < FIRST_CLAIM_COUNT; i++) {
-        add_claim(builder, name, 0, first_claims[i], json_object_get(claims, first_claims[i]));
-        json_object_del(claims, first_claims[i]);
-    }
-    for (void *at = json_object_iter(claims); at; at = json_object_iter_next(claims, at))
-        add_claim(builder, name, 0, json_object_iter_key(at), json_object_iter_value(at));
 }
 
 static enum jwt_verdict identify(json_t *claims, const struct jwt_policy *policy,
@@ -182,7 +169,8 @@ static enum jwt_verdict identify(json_t *claims, const struct jwt_policy *policy
         return JWT_NO_USER;
     if (policy->revocations && jwt_revocations_match(policy->revocations, id, user))
         return JWT_REVOKED;
-    add_claims(&builder, claims);
+    char name[JWT_BYTES_MAX];
+    add_claim(&builder, name, 0, NULL, claims);
     *identity = identity_finish(&builder);
     return *identity ? JWT_VALID : JWT_NO_MEMORY;
 }

@@ -168,18 +168,36 @@ static void claims_are_flattened(void **state)
     identity_release(identity);
 }
 
-static void long_lists_leave_space_for_scopes_and_roles(void **state)
+static uint32_t count_values(const struct identity *identity, const char *name)
 {
-    char claims[SIGNER_TEXT_MAX], *end = stpcpy(claims, VALID ",'groups':[");
-    for (uint32_t i = 0; i < 4000; i++)
-        end = stpcpy(end, "1,");
-    stpcpy(end, "1],'roles':['admin'],'scope':'read write'}");
-    struct identity *identity;
-    assert_string_equal(verify_as("sub", sign(HS256, claims), &identity), "accepted");
-    assert_true(identity->size > IDENTITY_TEXT_MAX - 16);
-    assert_claim(identity, "scope", "read write;");
-    assert_claim(identity, "roles", "admin;");
-    identity_release(identity);
+    struct span value;
+    uint32_t count = 0;
+    for (uint32_t at = 0; identity_claim(identity, span_of_string(name), &at, &value);)
+        count++;
+    return count;
+}
+
+// The name is long, and `1e14` is the value that grows most.
+static void the_largest_token_keeps_all_claims(void **state)
+{
+    static const char *const items[][2] = {{"1e14,", ""}, {"1,", ""}, {"{'k':1,'l':2},", ".l"}};
+    for (size_t i = 0; i < COUNT_OF(items); i++) {
+        char claims[SIGNER_TEXT_MAX], name[320];
+        char *end = claims + sprintf(claims, VALID ",'a':{'%0300d':[", 7);
+        uint32_t count = 0;
+        for (; end < claims + 12100; count++)
+            end = stpcpy(end, items[i][0]);
+        stpcpy(end, "null]},'ab':'x','a.':'y','roles':['admin']}");
+        struct identity *identity;
+        assert_string_equal(verify_as("sub", sign(HS256, claims), &identity), "accepted");
+        (void)snprintf(name, sizeof(name), "a.%0300d%s", 7, items[i][1]);
+        assert_int_equal(count_values(identity, name), count);
+        assert_int_equal(count_values(identity, "a") + count_values(identity, "a.0"), 0);
+        assert_claim(identity, "ab", "x;");
+        assert_claim(identity, "a.", "y;");
+        assert_claim(identity, "roles", "admin;");
+        identity_release(identity);
+    }
 }
 
 #define LINE  SIGNER_SECRET "\n"
@@ -295,7 +313,7 @@ int main(void)
         cmocka_unit_test(no_changed_or_shortened_token_is_accepted),
         cmocka_unit_test(a_token_without_a_key_id_is_tried_with_eight_keys),
         cmocka_unit_test(claims_are_flattened),
-        cmocka_unit_test(long_lists_leave_space_for_scopes_and_roles),
+        cmocka_unit_test(the_largest_token_keeps_all_claims),
         cmocka_unit_test(bad_keys_are_refused_with_their_place),
         cmocka_unit_test(a_digest_depends_only_on_the_keys),
         cmocka_unit_test(a_pasted_revocation_applies_or_is_refused),
