@@ -111,7 +111,7 @@ static const char *forward_authentication(struct nginx *nginx, struct state *sta
     if (!location)
         return NULL;
     struct state inner = {location, location, .path = "", .bindings = state->bindings};
-    nginx_bind(nginx, &inner, (struct binding){"uri", .text = uri});
+    nginx_bind(nginx, &inner, (struct binding){"uri", .text = uri, .starts_subrequest = true});
     nginx_bind(nginx, &inner, (struct binding){"args", .text = ""});
     FOR_EACH (set, nginx_own(location, "set"))
         nginx_bind(nginx, &inner,

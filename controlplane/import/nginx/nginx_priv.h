@@ -34,6 +34,7 @@ struct binding {
     const char *text; // in nginx's syntax; it sees the bindings from `next` on
     const char *regex;
     struct directive *condition; // the `if` that the assignment depends on, or NULL
+    bool starts_subrequest;      // whatever sees this binding is evaluated for `auth_request`
     const struct binding *next;
 };
 
@@ -239,6 +240,9 @@ bool nginx_trusts_headers(const struct nginx *nginx);
 // that is not certain.
 struct directive *nginx_subrequest_location(struct nginx *nginx, const struct state *state,
                                             const char *uri);
+// Returns false, and reports it, if the subrequest may change the value of a `map` or `geo`.
+bool nginx_subrequest_allows_map(struct nginx *nginx, const struct directive *at,
+                                 const struct directive *map);
 
 // access.c and limits.c
 bool nginx_is_denied(const struct directive *scope);

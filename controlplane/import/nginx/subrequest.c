@@ -1,6 +1,7 @@
 // The subrequest of `auth_request`. nginx runs the server's rewrite rules again for it, selects a
 // location, and shares the variables with it. The importer does not predict the result. It lists
 // what cannot affect the subrequest, and everything else makes the protected routes deny.
+#include <ctype.h>
 #include <strings.h>
 
 #include "controlplane/import/nginx/nginx_priv.h"
@@ -16,7 +17,8 @@
     "(?:access|error)_log|(?:client|keepalive|log)_\\w+|send_timeout|resolver\\w*|root|"  \
     "default_type|charset|gzip\\w*)$"
 
-#define NAMED_GROUP "\\(\\?P?[<']"
+#define NAMED_GROUP   "\\(\\?P?[<']"
+#define MAP_DEPTH_MAX 8U
 
 static const char *variable_of(struct nginx *nginx, const char *text)
 {
@@ -60,6 +62,42 @@ static bool is_fixed(struct nginx *nginx, const char *text, const struct directi
             return false;
     }
     return true;
+}
+
+// Returns the first variable that the map reads and that a subrequest may change, or NULL.
+// NOLINTNEXTLINE(misc-no-recursion): nginx_step() and `depth` bound it
+static const char *find_changing_input(struct nginx *nginx, const struct directive *map,
+                                       uint32_t depth)
+{
+    for (const struct directive *item = map; item; item = item == map ? map->first : item->next) {
+        const char *text = item == map && map->count == 1 ? "" : item->args[0];
+        while ((text = strchr(text, '$'))) {
+            const char *name = nginx_variable_name(nginx, &text);
+            if (*item->name == '~' &&
+                (isdigit((uint8_t)*name) || strstr(item->name, FORMAT("<%s>", name))))
+                continue; // a capture of this entry
+            const struct directive *inner = nginx_definition(nginx, "map", FORMAT("$%s", name));
+            if (depth == MAP_DEPTH_MAX || !nginx_step(nginx, item) ||
+                is_assigned(nginx, nginx->top, name, NULL) ||
+                (inner ? find_changing_input(nginx, inner, depth + 1) != NULL
+                       : !import_match(nginx->import, FIXED_VARIABLES, name)))
+                return name;
+        }
+    }
+    return NULL;
+}
+
+// nginx keeps the first value of a map, which may be that for the request or for its subrequest.
+bool nginx_subrequest_allows_map(struct nginx *nginx, const struct directive *at,
+                                 const struct directive *map)
+{
+    const char *input = find_changing_input(nginx, map, 0);
+    if (input)
+        REPORT(at, DENIED,
+               "this map reads $%s, which may differ in the subrequest of `auth_request`; base it "
+               "on $request_uri",
+               input);
+    return !input;
 }
 
 // Such an `if` was false for the client's request, so it is false for the subrequest too.

@@ -362,8 +362,10 @@ static const char *lookup_bound(struct nginx *nginx, const struct state *state,
     else if (is(name, "query_string"))
         name = "args";
     struct state before = *state;
+    bool is_subrequest = false;
     for (const struct binding *binding = state->bindings; binding; binding = binding->next) {
         before.bindings = binding->next;
+        is_subrequest |= binding->starts_subrequest;
         if (binding == nginx->server_bindings && is_carried(nginx, state, at, name))
             return NULL;
         if (binding->name && strcasecmp(binding->name, name) == 0)
@@ -376,6 +378,8 @@ static const char *lookup_bound(struct nginx *nginx, const struct state *state,
     if (is_carried(nginx, state, at, name))
         return NULL;
     struct directive *map = nginx_definition(nginx, "map", FORMAT("$%s", name));
+    if (map && is_subrequest && !nginx_subrequest_allows_map(nginx, at, map))
+        return NULL;
     return map ? nginx_map(nginx, state, map) : lookup_builtin(nginx, state, at, name);
 }
 
