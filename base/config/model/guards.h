@@ -32,11 +32,12 @@ static inline const struct config_http_route *config_route_variant(const struct 
                : &config->route_copies[variant - config->listener_count];
 }
 
-// Returns true if a route or a listener has a guard, or turns one off.
+// Returns true if a route or a listener has a guard, turns one off, or changes what it costs.
 static inline bool config_has_guards(const struct config *config)
 {
     for (uint32_t i = 0; i < config_route_variant_count(config); i++) {
-        if (config_route_variant(config, i)->guards | config_route_variant(config, i)->overrides)
+        const struct config_http_route *route = config_route_variant(config, i);
+        if (route->guards || route->overrides || route->rate_limit_cost > 0)
             return true;
     }
     return false;

@@ -635,6 +635,12 @@ struct config_http_route {
     bool is_hidden;                       // an earlier route matches all of its requests
 };
 
+// Returns the bit of a control character in a set of them, or 0 for any other byte.
+static inline uint64_t config_control_bit(uint8_t byte)
+{
+    return byte < ' ' ? UINT64_C(1) << byte : byte == 0x7f ? UINT64_C(1) << 32 : 0;
+}
+
 struct config_listener {
     char name[CONFIG_NAME_SIZE];
     struct config_endpoint address;
@@ -652,6 +658,9 @@ struct config_listener {
     enum config_switch preserve_forwarding;
     enum config_switch strict_header_names;
     enum config_switch allow_unsafe_escapes;
+    char **allowed_escapes;
+    uint32_t allowed_escape_count;
+    uint64_t allowed_controls;          // those escapes, as config_control_bit(); set by validation
     enum config_switch other_protocols; // of `protocol: tls`: clients without TLS are relayed too
     uint32_t backend;                   // of what no route takes; CONFIG_NONE: none
     struct config_client_limits limits;

@@ -428,6 +428,13 @@ static const struct schema_field listener_fields[] = {
      .absent = "off",
      .help = "Admits paths with a malformed escape or an encoded control character, which may "
              "[get past a guard](../topics/guards.md#unsafe-escapes)."},
+    {.key = "allowed-escapes",
+     .type = SCHEMA_TEXT,
+     LIST_AT(config_listener, allowed_escapes, allowed_escape_count),
+     .items_max = 33,
+     .most = 16,
+     .absent = "none",
+     .help = "Admits only these encoded control characters in paths, as in `[\"%1F\"]`."},
     {.key = "other-protocols",
      .type = SCHEMA_WORD,
      AT(config_listener, other_protocols),

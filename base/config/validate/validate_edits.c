@@ -227,7 +227,34 @@ static void check_real_ip_header(struct reader *reader, const struct config_list
              "it");
 }
 
-static void check_listener(struct reader *reader, const struct config_listener *listener)
+static void check_escapes(struct reader *reader, struct config_listener *listener)
+{
+    for (uint32_t i = 0; i < listener->allowed_escape_count; i++) {
+        const char *text = listener->allowed_escapes[i];
+        if (!text)
+            continue;
+        bool is_escape = strlen(text) == 3 && text[0] == '%' && isxdigit((uint8_t)text[1]) &&
+                         isxdigit((uint8_t)text[2]);
+        uint64_t bit = is_escape ? config_control_bit((uint8_t)strtoul(text + 1, NULL, 16)) : 0;
+        const struct tree_node *node =
+            validate_node_of(reader, &listener->allowed_escapes[i], listener);
+        listener->allowed_controls |= bit;
+        if (!bit)
+            complain(reader, node,
+                     "this is not the escape of a control character\nwrite one from \"%%00\" to "
+                     "\"%%1F\", or \"%%7F\"; other escapes need no entry");
+        else if (listener->protocol != CONFIG_STREAM_HTTP)
+            warn(reader, node, "this has no effect without `protocol: http`\nremove it");
+        else if (listener->allow_unsafe_escapes == CONFIG_ON)
+            warn(reader, node,
+                 "`allow-unsafe-escapes` admits all escapes\nremove that key to admit only these");
+    }
+    if (listener->protocol != CONFIG_STREAM_HTTP)
+        WARN_NO_EFFECT(reader, listener->allow_unsafe_escapes, "without `protocol: http`",
+                       "remove it");
+}
+
+static void check_listener(struct reader *reader, struct config_listener *listener)
 {
     if (listener->real_ip_header)
         check_real_ip_header(reader, listener);
@@ -241,9 +268,7 @@ static void check_listener(struct reader *reader, const struct config_listener *
          listener->preserve_forwarding == CONFIG_ON || listener->strict_header_names == CONFIG_ON))
         warn(reader, validate_node_of(reader, listener->name, listener),
              "header changes have no effect unless the listener has `protocol: http`\nremove them");
-    if (listener->protocol != CONFIG_STREAM_HTTP)
-        WARN_NO_EFFECT(reader, listener->allow_unsafe_escapes, "without `protocol: http`",
-                       "remove it");
+    check_escapes(reader, listener);
     if (listener->protocol != CONFIG_STREAM_TLS && listener->other_protocols == CONFIG_ON)
         warn(reader, validate_node_of(reader, &listener->other_protocols, listener),
              "this has no effect unless the listener has `protocol: tls`\nremove it");
@@ -373,10 +398,6 @@ static void check_cached_route(struct reader *reader, const struct config_http_r
                      "responses\nadd the value to `cache.key`, or remove `cache`",
                      name);
     }
-    if (route->preserve_target == CONFIG_ON)
-        complain(reader, validate_node_of(reader, &route->preserve_target, route),
-                 "`preserve-target` cannot be combined with `cache`, whose key has the normalized "
-                 "path\nremove one of them");
     check_cached_params(reader, route);
     check_cached_edits(reader, route->request_edits, route->request_edit_count, route);
     for (uint32_t i = 0; i < reader->config->listener_count; i++) {

@@ -69,6 +69,11 @@ bool guards_would_serve_refused(struct exchange *exchange,
 // Adds the targets that the server of the request's route derives.
 void server_targets_add(struct exchange *exchange);
 
+// destination.c
+
+// Adds the guards of the URL in Destination, if the request has that header.
+void destination_add_targets(struct exchange *exchange);
+
 // reroute.c
 
 // Enters the current route again, as a GET without a body.

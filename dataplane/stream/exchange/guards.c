@@ -66,7 +66,7 @@ static bool protects(struct exchange *exchange, const struct config_http_route *
                      const struct derived_target *target, struct span path)
 {
     const struct config_http_route *route = exchange->stream.route;
-    if (target->kind == TARGET_REQUESTED)
+    if (target->kind == TARGET_REQUESTED || target->kind == TARGET_DESTINATION)
         return true;
     if (route && route->index == other->index)
         return false;
@@ -120,7 +120,9 @@ static struct hop plan_hop(struct exchange *exchange, const struct config_http_r
     if (route && target_keeps_overrides(target->kind, route, other))
         hop.waived |= route->overrides;
     hop.guards = other->guards & (uint8_t)~hop_skipped_guards(&hop);
-    if (stream->listener->rate_limit_count > 0 && hop_skips_listener_limits(own) &&
+    // The listener's limits may have counted the request not at all, or at a lower cost.
+    bool costs_more = other->rate_limit_cost > (route ? route->rate_limit_cost : 0);
+    if (stream->listener->rate_limit_count > 0 && (hop_skips_listener_limits(own) || costs_more) &&
         !hop_skips_listener_limits(&hop))
         hop.guards |= CONFIG_GUARD_RATE_LIMITS;
     if (target->kind > TARGET_SCRIPT || stream->original_request) // the client did not name it
@@ -166,6 +168,8 @@ static enum refusal take_path(struct exchange *exchange, const struct derived_ta
     enum refusal refusal = exchange_match_path(exchange, path, NULL, &match);
     if (refusal != REFUSAL_NONE)
         return refusal;
+    if (!match.route && target->kind == TARGET_DESTINATION)
+        match.route = &exchange->stream.listener->defaults;
     bool is_guarded = take_route(exchange, match.route, target, path, adds);
     for (uint32_t i = 0; i < match.rival_count; i++)
         is_guarded |= take_route(exchange, match.rivals[i].route, target, path, adds);

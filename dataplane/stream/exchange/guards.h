@@ -7,12 +7,13 @@
 
 // The kinds differ in the guards that the operator evidently did not mean for the target.
 enum target_kind {
-    TARGET_REQUESTED,  // the request itself, as some server reads it
-    TARGET_SCRIPT,     // the request's path without its path info
-    TARGET_CONFIGURED, // the configuration names it: an index file, a fallback, a fixed path
-    TARGET_EXPANDED,   // a template has made it from the request
-    TARGET_SYNONYM,    // another URL with the same content, such as a precompressed file
-    TARGET_REWRITTEN,  // a path of the server or below the root, which may also be a URL
+    TARGET_REQUESTED,   // the request itself, as some server reads it
+    TARGET_DESTINATION, // the URL that a WebDAV request writes to
+    TARGET_SCRIPT,      // the request's path without its path info
+    TARGET_CONFIGURED,  // the configuration names it: an index file, a fallback, a fixed path
+    TARGET_EXPANDED,    // a template has made it from the request
+    TARGET_SYNONYM,     // another URL with the same content, such as a precompressed file
+    TARGET_REWRITTEN,   // a path of the server or below the root, which may also be a URL
 };
 
 // The path is `head`, `tail` and `rest` joined. All parts are borrowed and percent-encoded.

@@ -90,10 +90,10 @@ static void choose_handler(struct exchange *exchange, const struct route_entry *
 static void log_unsafe_escape(const struct http_stream *stream)
 {
     static struct log_limit limit = LOG_LIMIT(1, 600 * NANOSECONDS_PER_SECOND);
-    log_limited(&limit, LOG_INFO,
-                "request refused: its path has a malformed escape or a control character",
-                LOG_STRING("listener", stream->listener->name),
-                LOG_STRING("remedy", "correct the client, or set allow-unsafe-escapes"));
+    log_limited(
+        &limit, LOG_INFO, "request refused: its path has a malformed escape or a control character",
+        LOG_STRING("listener", stream->listener->name),
+        LOG_STRING("remedy", "correct the client, or list the character in allowed-escapes"));
 }
 
 // Fails the request's own hop if its route cannot take it at all.
@@ -193,11 +193,15 @@ static void add_server_targets(struct exchange *exchange)
 {
     const struct config_http_route *route = exchange->stream.route;
     struct hop *own = exchange->hops.own;
-    if (!route || !(route->rewrite.path || route->cgi.root || route->cgi.script) ||
-        own->has_server_targets || !exchange_has_guards(exchange))
+    bool maps_path = route && (route->rewrite.path || route->cgi.root || route->cgi.script);
+    bool may_be_webdav = exchange->stream.request.method == HTTP_METHOD_OTHER;
+    if (!(maps_path || may_be_webdav) || own->has_server_targets || !exchange_has_guards(exchange))
         return;
     own->has_server_targets = true;
-    server_targets_add(exchange);
+    if (maps_path)
+        server_targets_add(exchange);
+    if (may_be_webdav)
+        destination_add_targets(exchange);
 }
 
 static void start_handler(struct exchange *exchange)

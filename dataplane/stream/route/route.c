@@ -334,8 +334,8 @@ static void add_rival(const struct routing *routing, struct route_rival rival)
     struct route_match *match = routing->match;
     bool is_new =
         rival.route != match->route &&
-        (rival.route->guards ||
-         (match->route && config->listeners[routing->request->listener].rate_limit_count));
+        (rival.route->guards || ((match->route || rival.route->rate_limit_cost > 0) &&
+                                 config->listeners[routing->request->listener].rate_limit_count));
     for (uint32_t i = 0; i < match->rival_count; i++)
         is_new &= match->rivals[i].route != rival.route;
     if (is_new && match->rival_count == ROUTE_RIVALS_MAX)
@@ -472,14 +472,13 @@ struct span router_read_path(struct router *router, const struct route_rival *ri
     return reading_text(router->readings, rival->path, rival->steps);
 }
 
-// Returns true for a malformed escape, or one of these control characters. Bit 32 stands for DEL.
+// Returns true for a malformed escape, or one of these control characters.
 static bool has_unsafe_escape(struct span path, uint64_t controls)
 {
     for (size_t at = span_has_text(path, "%") ? 0 : path.size; at < path.size;) {
         size_t begin = at;
         uint8_t byte = http_decode_next(path, &at);
-        if (path.data[begin] == '%' &&
-            (at == begin + 1 || ((byte < ' ' || byte == 0x7f) && controls >> MIN(byte, 32) & 1)))
+        if (path.data[begin] == '%' && (at == begin + 1 || controls & config_control_bit(byte)))
             return true;
     }
     return false;
@@ -490,14 +489,24 @@ static bool has_unsafe_escape(struct span path, uint64_t controls)
 static bool refuses_escapes(const struct router *router, const struct route_request *request)
 {
     const struct http_routes *table = router->table;
-    const uint64_t of_nginx = 1U << '\0' | 1U << '\n';
-    if (table->config->listeners[request->listener].allow_unsafe_escapes == CONFIG_ON)
+    const struct config_listener *listener = &table->config->listeners[request->listener];
+    const uint64_t refused = ~listener->allowed_controls;
+    const uint64_t of_nginx = refused & (config_control_bit('\0') | config_control_bit('\n'));
+    if (listener->allow_unsafe_escapes == CONFIG_ON)
         return false;
     return (table->is_guarded[request->listener] &&
-            has_unsafe_escape(request->sent_path, UINT64_MAX)) ||
+            has_unsafe_escape(request->sent_path, refused)) ||
            (table->templates.maps.decodes_paths &&
             (has_unsafe_escape(http_path(request->message), of_nginx) ||
              has_unsafe_escape(request->original_path, of_nginx)));
+}
+
+bool router_refuses_escapes(const struct router *router, uint32_t listener, struct span path)
+{
+    static const struct http_message no_request = {.bytes = (const uint8_t *)""};
+    return refuses_escapes(
+        router,
+        &(struct route_request){.message = &no_request, .listener = listener, .sent_path = path});
 }
 
 // Adds the guards of the routes that match another path. `step` says how a server arrives at it.

@@ -114,6 +114,9 @@ bool router_has_guards(const struct router *router);
 bool router_find(struct router *router, const struct route_request *request,
                  struct route_match *match);
 
+// Returns true if a listener with guards would refuse a request for this path for its escapes.
+bool router_refuses_escapes(const struct router *router, uint32_t listener, struct span path);
+
 // Returns the path as a rival has matched it. It is valid until the router's next use.
 struct span router_read_path(struct router *router, const struct route_rival *rival);
 

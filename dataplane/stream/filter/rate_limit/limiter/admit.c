@@ -52,24 +52,32 @@ static bool init_claim(struct claim *claim, const struct rate_limiter *limiter, 
     claim->id = rate_limit_key_hash(limit, &claim->key);
     claim->quota = rate_limit_resolve(limit, claim->id, &claim->request);
     claim->request.now_ns = now_ns;
-    if (subject->route && subject->route->rate_limit_cost > 0 && !is_concurrent(limit))
-        claim->request.cost = subject->route->rate_limit_cost;
     return true;
 }
 
-static bool has_counted(const struct rate_limit_subject *subject, uint32_t index)
+static uint32_t cost_on(const struct config_http_route *route, const struct rate_limit *limit)
 {
-    bool of_listener = false, counted = false;
+    return route && route->rate_limit_cost > 0 && !is_concurrent(limit) ? route->rate_limit_cost
+                                                                        : 1;
+}
+
+// Returns the highest cost at which the limit has counted the subject on an earlier hop, or 0.
+static uint32_t counted_cost(const struct rate_limit_subject *subject,
+                             const struct rate_limit *limit, uint32_t index)
+{
+    bool of_listener = false;
+    uint32_t cost = 0;
     for (uint32_t i = 0; i < subject->listener->rate_limit_count; i++)
         of_listener |= subject->listener->rate_limits[i] == index;
     for (const struct rate_limit_pass *pass = subject->earlier; pass; pass = pass->earlier) {
         if (pass->lacked_identity && subject->identity)
             continue;
-        counted |= of_listener && !pass->skips_listener;
+        bool counted = of_listener && !pass->skips_listener;
         for (uint32_t i = 0; pass->route && i < pass->route->rate_limit_count; i++)
             counted |= pass->route->rate_limits[i] == index;
+        cost = MAX(cost, counted ? cost_on(pass->route, limit) : 0);
     }
-    return counted;
+    return cost;
 }
 
 // A state's secret is its own, and stays over a reload. A limit by user that has only counted a
@@ -100,22 +108,29 @@ void rate_limits_issue_receipts(const struct rate_limits *limits,
     }
 }
 
-// A limit that is named twice counts once.
+// A limit that is named twice counts once. A hop that costs more than the earlier ones pays the
+// difference.
 static void add_claim(struct claims *claims, const struct rate_limiter *limiter, uint32_t index,
                       const struct rate_limit_subject *subject, uint64_t now_ns)
 {
     const struct rate_limit *limit = &limiter->limits->items[index];
     const bool has_passed = subject->receipts && has_receipt(subject, limit);
-    if (limit->by_identity != subject->by_identity ||
-        (subject->earlier && has_counted(subject, index)) || (has_passed && !is_concurrent(limit)))
+    const uint32_t cost = cost_on(subject->route, limit);
+    const uint32_t paid = subject->earlier ? counted_cost(subject, limit, index) : 0;
+    if (limit->by_identity != subject->by_identity || paid >= cost ||
+        (has_passed && !is_concurrent(limit)))
         return;
     for (uint32_t i = 0; i < claims->count; i++) {
         if (claims->items[i].limit == limit)
             return;
     }
     DCHECK(claims->count < RATE_LIMITS_APPLIED_MAX);
-    if (init_claim(&claims->items[claims->count], limiter, index, subject, 0, now_ns))
-        claims->items[claims->count++].is_repeat = has_passed;
+    struct claim *claim = &claims->items[claims->count];
+    if (!init_claim(claim, limiter, index, subject, 0, now_ns))
+        return;
+    claim->request.cost = cost - paid;
+    claim->is_repeat = has_passed || paid > 0;
+    claims->count++;
 }
 
 // A request that repeats a name counts under each value, because the server may read any of them.
@@ -135,6 +150,7 @@ static void add_other_values(struct claims *claims, const struct rate_limiter *l
         struct claim *claim = &claims->items[claims->count];
         bool is_new = init_claim(claim, limiter, index, subject, choice, first->request.now_ns) &&
                       claim->id != first->id;
+        claim->request.cost = first->request.cost;
         for (uint32_t i = start; is_new && i < claims->count; i++)
             is_new = claims->items[i].id != claim->id;
         claims->count += is_new;
