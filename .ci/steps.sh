@@ -8,7 +8,7 @@ LAST_RELEASE=1a5d4ff3 # 0.5.0
 # debhelper would give ccache a new home for each build.
 export CCACHE_DIR=${CCACHE_DIR:-$HOME/.cache/ccache} CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1
 export CCACHE_DEPEND=1 # a miss does not run the preprocessor twice
-export PATH=$PATH:$PWD/build-ci-programs/bin:$PWD/build-ci-aioquic/bin
+export PATH=$PATH:$PWD/build-ci-programs/bin:$PWD/build-ci-aioquic/bin:$PWD/build-ci-seaweedfs/bin
 export ASAN_OPTIONS=detect_stack_use_after_return=1:strict_string_checks=1
 export UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1
 export LSAN_OPTIONS=suppressions=$PWD/tests/leaks.txt:print_suppressions=0
@@ -61,8 +61,14 @@ counted() {
     /usr/bin/python3 -B .ci/totals.py "$broken" .ci/skips "$1"
 }
 
+# Debian has no S3 server.
+install_object_store() {
+    command -v weed ||
+        micromamba create -q -y -p "$PWD/build-ci-seaweedfs" -c conda-forge seaweedfs
+}
+
 step_long() {
-    install_for_tests && build_asan &&
+    install_for_tests && install_object_store && build_asan &&
         counted build-ci-asan/meson-logs/testlog-long.json make_with_asan test-long
 }
 

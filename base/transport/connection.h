@@ -149,6 +149,10 @@ static inline uint32_t connection_unacknowledged(struct connection *connection)
     return connection->ops->unacknowledged(connection);
 }
 
+// Returns the lowest round-trip time that TCP has seen, or 0. Costs a system call. Only for sockets
+// and TLS.
+uint32_t connection_round_trip_us(struct connection *connection);
+
 // Whether the user wants what comes. At first it does not.
 static inline void connection_receive(struct connection *connection, bool wanted)
 {

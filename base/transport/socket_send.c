@@ -334,3 +334,11 @@ bool socket_progresses(struct connection *connection)
     bool has_data = connection_is_sending(connection) || (is_tcp && in_kernel > 1); // 1: the FIN
     return has_data && self->taken != before;
 }
+
+uint32_t connection_round_trip_us(struct connection *connection)
+{
+    struct tcp_info info = {.tcpi_min_rtt = 0};
+    getsockopt(socket_below(connection)->fd, IPPROTO_TCP, TCP_INFO, &info,
+               &(socklen_t){sizeof(info)});
+    return info.tcpi_min_rtt;
+}

@@ -1,7 +1,6 @@
 // Moves bytes to a socket without copying them, from another socket or from a pipe.
 // docs/design/proxy.md#handshakes-and-splicing
 #include <errno.h>
-#include <linux/tcp.h>
 #include <unistd.h>
 
 #include "base/transport/socket_priv.h"
@@ -30,13 +29,6 @@ uint32_t connection_send_pipe(struct connection *connection, int pipe_fd, uint32
     else if (sent > 0)
         socket_await_space(self);
     return (uint32_t)sent;
-}
-
-uint32_t connection_round_trip_us(struct connection *connection)
-{
-    struct tcp_info info = {.tcpi_min_rtt = 0};
-    getsockopt(socket_of(connection)->fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof(info)});
-    return info.tcpi_min_rtt;
 }
 
 // Empties the pipe into the inbox.

@@ -52,5 +52,3 @@ struct connection;
 // free. That makes the next send large, but leaves fewer bytes in flight.
 uint32_t connection_send_pipe(struct connection *connection, int pipe_fd, uint32_t size,
                               bool fills);
-// Returns the lowest round-trip time that TCP has seen, or 0. Costs a system call.
-uint32_t connection_round_trip_us(struct connection *connection);

@@ -58,6 +58,7 @@ enum cache_claim cache_fetch_claim(struct cache_thread *thread, struct cache_fet
         claim = CACHE_CLAIM_BUSY;
         if (waiter) {
             holder->was_awaited = true;
+            waiter->short_wait_ms = holder->short_wait_ms;
             waiter_arm(shard, thread, waiter, &holder->waiters);
         }
     } else {
@@ -75,6 +76,15 @@ void cache_fetch_start(struct cache_thread *thread, struct cache_fetch *fetch,
     shard_lock(shard);
     start(shard, fetch, key, shard->fetches);
     shard_unlock(shard);
+}
+
+void cache_fetch_set_short_wait(struct cache_fetch *fetch, uint32_t wait_ms)
+{
+    shard_lock(fetch->shard);
+    fetch->short_wait_ms = wait_ms;
+    for (struct cache_link *link = fetch->waiters.next; link != &fetch->waiters; link = link->next)
+        ((struct cache_waiter *)link)->short_wait_ms = wait_ms;
+    shard_unlock(fetch->shard);
 }
 
 void cache_fetch_end(struct cache_thread *thread, struct cache_fetch *fetch, uint32_t outcome)

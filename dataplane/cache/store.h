@@ -79,9 +79,10 @@ void cache_thread_flush(struct cache_thread *thread);
 struct cache_waiter {
     struct cache_link link; // private; first
     void (*ready)(struct cache_waiter *waiter);
-    uint32_t outcome;            // after waiting for a fetch: see cache_fetch_end()
-    struct cache_thread *thread; // private; NULL unless armed
-    struct cache_shard *shard;   // private
+    uint32_t outcome;               // after waiting for a fetch: see cache_fetch_end()
+    _Atomic uint32_t short_wait_ms; // while waiting for a fetch: see cache_fetch_set_short_wait()
+    struct cache_thread *thread;    // private; NULL unless armed
+    struct cache_shard *shard;      // private
 };
 
 // Disarms a waiter, so that `ready` does not run. It need not be armed.
@@ -274,6 +275,7 @@ struct cache_fetch {
     bool over_budget; // read-only: at cache_fill_begin(), other large bodies left it no room
     _Atomic bool was_awaited; // read-only: another request has waited for the claim
     // The rest is private.
+    uint32_t short_wait_ms;
     struct cache_link link, waiters;
     struct cache_key key;
     struct span group;
@@ -304,6 +306,8 @@ enum cache_claim cache_fetch_claim(struct cache_thread *thread, struct cache_fet
 // Starts a fetch for which no request waits, as after a marker or a waiter's deadline.
 void cache_fetch_start(struct cache_thread *thread, struct cache_fetch *fetch,
                        const struct cache_key *key);
+// Gives the present and future waiters for a claim their `short_wait_ms`, which is 0 until then.
+void cache_fetch_set_short_wait(struct cache_fetch *fetch, uint32_t wait_ms);
 // Ends a fetch and aborts an unfinished fill. Requests that still wait receive `outcome`. Those
 // that were woken because something was stored receive 0. A zeroed or ended fetch is allowed.
 void cache_fetch_end(struct cache_thread *thread, struct cache_fetch *fetch, uint32_t outcome);

@@ -28,7 +28,7 @@ static const char *const cookies[] = {"", "\nCookie: a=b"};
 
 static struct random dice;
 
-// The server takes longer than a tentative wait. `url` may be followed by headers.
+// The server takes longer than a short wait. `url` may be followed by headers.
 static void fetch_once_for_many(const char *url)
 {
     const char *sent[9];
@@ -36,11 +36,17 @@ static void fetch_once_for_many(const char *url)
     for (uint32_t i = 1; i <= clients; i++) {
         sent[i] = PICK(conditions);
         STEP("%u> GET %s%s", i, url, sent[i]);
+        if (i == 1)
+            STEP("a< GET *%s", sent[i]);
     }
-    STEP("a< GET *\n!If-*");
     STEP("waiting %u", clients - 1);
     rig_outlast_ms(&rig, 300 + (uint32_t)random_below(&dice, 1000));
     STEP("waiting %u", clients - 1);
+    if (sent[1] == conditions[2]) { // only this response shows that the URL is cacheable
+        STEP("a> 304\nETag: \"1\"\n%s", PICK(lifetimes));
+        STEP("a< GET *\n!If-*");
+        STEP("waiting %u", clients - 2);
+    }
     STEP("a> 200\nETag: \"1\"\n%s\n\nbody", PICK(lifetimes));
     for (uint32_t i = 1; i <= clients; i++)
         STEP("%u< %s", i, sent[i] == conditions[2] ? "304" : "200\n\nbody");
@@ -73,10 +79,68 @@ static void after_one_response_each_similar_url_is_fetched_once(void **unused)
     }
 }
 
+static void fetch(const char *url, const char *response)
+{
+    STEP("1> GET %s", url);
+    STEP("a< GET *");
+    STEP("a> %s", response);
+    STEP("1< *");
+}
+
+static void open_after_pages_in_own_directories(const char *route, const char *login)
+{
+    static struct cache_trace trace;
+    trace.route = route;
+    dice = random_from_seed(1);
+    rig_clock_stop();
+    trace_open(&trace, 1);
+    for (uint32_t i = 0; i < 12; i++) {
+        char url[64];
+        (void)snprintf(url, sizeof(url), "/news/%u/story/%s", i, login);
+        fetch(url, "200\nCache-Control: public, max-age=600");
+    }
+}
+
+static void a_new_directory_is_shielded_despite_redirects_and_errors(void **unused)
+{
+    open_after_pages_in_own_directories("cache: on", "");
+    for (uint32_t i = 0; i < 5; i++) {
+        fetch("/news/new/story", "301\nLocation: /news/new/story/");
+        fetch("/news/new/story/", i % 2 ? "404" : "503\nCache-Control: no-store");
+    }
+    fetch_once_for_many("/news/new/story/");
+    trace_close();
+}
+
+static void a_private_or_personal_error_ends_the_waiting(void **unused)
+{
+    static const char *const rows[][3] = {
+        {"cache: on", "", "404\nCache-Control: private, no-store"},
+        {"cache: {default-lifetime: 1m}", "", "429\nCache-Control: private"},
+        {"cache: on", "\nAuthorization: Bearer a", "504"},
+        {"cache: on", "\nX-Api-Key: a", "404"},
+    };
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        open_after_pages_in_own_directories(rows[i][0], rows[i][1]);
+        STEP("1> GET /result%s", rows[i][1]);
+        STEP("a< GET /result");
+        rig_outlast_ms(&rig, 300);
+        STEP("a> %s", rows[i][2]);
+        STEP("1< *");
+        STEP("1> GET /result%s", rows[i][1]);
+        STEP("a< GET /result");
+        STEP("2> GET /result%s", rows[i][1]);
+        STEP("b< GET /result"); // although the clock stands still
+        trace_close();
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(after_one_response_each_similar_url_is_fetched_once),
+        cmocka_unit_test(a_new_directory_is_shielded_despite_redirects_and_errors),
+        cmocka_unit_test(a_private_or_personal_error_ends_the_waiting),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -161,13 +161,10 @@ static size_t expect_body(int fd, enum config_coding coding, const char *body)
 {
     struct download download;
     download_begin(&download, fd, coding);
-    size_t length = strtoul(content_header("Content-Length"), NULL, 10);
-    if (length > 0)
-        decode(&download, length);
-    while (length == 0 && read_chunk(&download))
+    assert_string_equal(content_header("Content-Length"), "");
+    while (read_chunk(&download))
         ;
-    if (length == 0)
-        rig_hear(fd, "\r\n");
+    rig_hear(fd, "\r\n");
     download_end(&download, body);
     return download.wire_size;
 }
@@ -469,6 +466,40 @@ static void an_encoding_without_memory_gives_way_to_the_next(void **unused)
     free(body);
 }
 
+#define DATE     "Sun, 06 Nov 1994 08:49:37 GMT"
+#define DATE_TAG "W/\"weir-last-modified-0000000000784111777\""
+
+static void a_date_becomes_a_weak_tag_and_returns_as_the_date(void **unused)
+{
+    static const char *const conditions[][3] = {
+        {"GET /", "If-None-Match:" DATE_TAG "\r\n", "If-Modified-Since"},
+        {"GET /", "If-None-Match: " DATE_TAG "\r\nIf-Modified-Since: " DATE "\r\n",
+         "If-Modified-Since"},
+        {"PUT /plain", "If-Match:" DATE_TAG "\r\nX-Next: 1\r\n", "If-Unmodified-Since"},
+    };
+    content_configure("", "{name: p, paths: [/plain], backend: app}, {name: bare, paths: [/bare], "
+                          "backend: app, compression: on, response-headers: [{name: ETag}]},"
+                          "{name: r, backend: app, compression: on}");
+    char *body = content_pattern(2000);
+    for (int is_bare = 0; is_bare < 2; is_bare++) {
+        int fd = content_request(is_bare ? "GET /bare" : "GET /", GZIP);
+        serve(HTML "Last-Modified: " DATE "\r\n", body);
+        expect_and_close(fd, CONFIG_CODING_GZIP, body);
+        assert_string_equal(content_header("ETag"), is_bare ? "" : DATE_TAG);
+        assert_string_equal(content_header("Last-Modified"), DATE);
+    }
+    for (size_t i = 0; i < COUNT_OF(conditions); i++) {
+        int fd = content_request(conditions[i][0], conditions[i][1]);
+        close(serve_head("304 X", ""));
+        assert_string_equal(content_header(conditions[i][2]), DATE);
+        assert_null(strstr(received.head, "Match"));
+        assert_int_equal(content_read_head(fd), 304);
+        assert_string_equal(content_header("ETag"), i < 2 ? DATE_TAG : "");
+        close(fd);
+    }
+    free(body);
+}
+
 static void a_cached_body_is_compressed_once_per_coding(void **unused)
 {
     configure_cache("", "cache: on, compression: on");
@@ -483,7 +514,6 @@ static void a_cached_body_is_compressed_once_per_coding(void **unused)
                     serve(FRESH, body);
                 expect_and_close(fd, coding, body);
             }
-            assert_string_not_equal(content_header("Content-Length"), "");
             assert_string_equal(content_header("ETag"), etags[coding]);
             assert_int_equal(
                 content_count(rig_family(&rig, "weir_compression_input_bytes_total"), coding),
@@ -599,6 +629,7 @@ int main(void)
         CONTENT_TEST(a_stalled_client_pauses_the_encoder),
         CONTENT_TEST(responses_beyond_the_memory_limit_are_sent_uncompressed),
         CONTENT_TEST(an_encoding_without_memory_gives_way_to_the_next),
+        CONTENT_TEST(a_date_becomes_a_weak_tag_and_returns_as_the_date),
         CONTENT_TEST(a_cached_body_is_compressed_once_per_coding),
         CONTENT_TEST(a_copy_survives_revalidation_but_not_a_new_body),
         CONTENT_TEST(clients_share_the_copy_of_a_body_that_is_arriving),

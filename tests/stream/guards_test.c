@@ -1,117 +1,11 @@
-// The guards of derived targets and of listeners, through a worker. Server a speaks HTTP, and
-// server b speaks FastCGI.
-#include <poll.h>
+// The guards of derived targets and of listeners, through a worker.
 #include <stdio.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "tests/stream/content.h"
+#include "tests/stream/guards_rig.h"
 #include "tests/test.h"
-
-#define SERVER 1 // in place of a status: the request has reached a server
-
-#define LOGIN             "authentication: [staff]"
-#define ALICE             "Authorization: Basic YWxpY2U6dHdv\r\n" // the password "two"
-#define GZIP              "Accept-Encoding: gzip\r\n"
-#define DENY              "respond: {status: 403}"
-#define APP               "backend: app"
-#define PHP               "backend: php, cgi: {root: %}"
-#define FILES             "files: {root: %}"
-#define SCRIPTS           "{name: scripts, path-regex: ['\\.php($|/)'], " PHP "}, "
-#define SITE              "{name: site, files: {root: %, index: index.php}, reroute: /index.php}"
-#define REST(keys)        "{name: rest, " keys "}"
-#define GUARD(path, keys) "{name: guard, paths: ['" path "'], " keys "}, "
-
-struct step {
-    const char *request;
-    long status;
-    const char *headers;
-};
-
-struct site {
-    const char *listener; // keys, each followed by a comma
-    const char *routes;
-    struct step steps[8];
-};
-
-static char server_got[4096];
-static size_t server_got_size;
-
-static void respond_as_server(uint32_t index)
-{
-    static const char http[] = "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 0\r\n\r\n";
-    static const char fastcgi[] = "\1\6\0\1\0\x15\0\0Content-Length: 0\r\n\r\n"
-                                  "\1\3\0\1\0\x08\0\0\0\0\0\0\0\0\0";
-    int server = accept4(rig.servers[index], NULL, NULL, SOCK_CLOEXEC);
-    ssize_t size = recv(server, server_got, sizeof(server_got), 0);
-    assert_true(size > 0);
-    server_got_size = (size_t)size;
-    size_t length = index == 0 ? sizeof(http) - 1 : sizeof(fastcgi);
-    assert_int_equal(send(server, index == 0 ? http : fastcgi, length, MSG_NOSIGNAL), length);
-    close(server);
-}
-
-static long fetch(const char *request, const char *headers)
-{
-    int client = rig_connect(&rig);
-    dprintf(client, "%s HTTP/1.1\r\nHost: h\r\n%s\r\n", request, headers ? headers : "");
-    struct pollfd fds[] = {
-        {rig.servers[0], POLLIN, 0}, {rig.servers[1], POLLIN, 0}, {client, POLLIN, 0}};
-    assert_true(poll(fds, 3, 20000) > 0);
-    bool is_forwarded = fds[2].revents == 0;
-    if (is_forwarded)
-        respond_as_server(fds[0].revents ? 0 : 1);
-    long status = content_finish(client);
-    return is_forwarded ? SERVER : status;
-}
-
-static void configure(const char *listener, const char *routes)
-{
-    static uint32_t count; // a limit of another name is unused
-    rig_configure(&rig,
-                  RIG_HEAD
-                  "backends: [{name: app, servers: [{name: a, address: %%/a}]},\n"
-                  "  {name: other, servers: [{name: a, address: %%/a}]},\n"
-                  "  {name: php, connections: {protocol: fastcgi},\n"
-                  "   servers: [{name: b, address: %%/b}]}]\n"
-                  "authentication: [{name: staff, basic: {file: %%/users}},\n"
-                  "  {name: guests, basic: {file: %%/guests}}]\n"
-                  "waf: {rule-set: [%%/rules]}\n"
-                  "waiting-rooms: [{name: room, rate: 1/h, burst: 1, key-file: %%/secret}]\n"
-                  "rate-limits: [{name: &once n%u, key: [address, path], rate: 1/h}]\n"
-                  "listeners: [{%s name: web, address: %%/web}]\n"
-                  "routes: [%s]\n",
-                  count++, listener, routes);
-}
-
-static void check_sites(const struct site *sites, size_t count)
-{
-    static const char *const files[] = {
-        "index.html",  "index.php",    "a.php",          "a.html",           "a.html.gz",
-        "b.css",       "b.css.gz",     "401.html",       "admin/index.html", "admin/index.php",
-        "admin/a.php", "admin/a.html", "pub/index.html", "pub/a b.html"};
-    mkdir("admin", 0700);
-    mkdir("pub", 0700);
-    for (size_t i = 0; i < COUNT_OF(files); i++)
-        content_write(files[i], files[i]);
-    content_write("users", "alice:{SHA}rXguzax3D8brmmLkT5CHP7l/sms=\n");
-    content_write("guests", "guest:{SHA}rXguzax3D8brmmLkT5CHP7l/sms=\n");
-    content_write("rules", "SecRule ARGS \"@contains evil\" \"id:1000,phase:1,deny\"\n");
-    content_write("secret", "1:0123456789abcdef0123456789abcdef\n");
-    for (const struct site *site = sites; site < sites + count; site++) {
-        configure(site->listener ? site->listener : "", site->routes);
-        for (const struct step *step = site->steps; step->request; step++) {
-            long status = fetch(step->request, step->headers);
-            if (status != step->status || (status >= 400 && strstr(received.body, "a.html")))
-                fail_msg("%s got %ld, not %ld, from %s", step->request, status, step->status,
-                         site->routes);
-        }
-    }
-}
-
-#define CHECK_SITES(sites) check_sites(sites, sizeof(sites) / sizeof((sites)[0]))
 
 static void a_script_has_the_guards_of_its_own_path(void **unused)
 {
@@ -269,7 +163,7 @@ static void a_guarded_precompressed_file_is_left_out(void **unused)
         {{"GET /a.html", 200, GZIP}}};
     check_sites(&site, 1);
     assert_string_equal(received.body, "a.html");
-    assert_int_equal(fetch("GET /b.css", GZIP), 200);
+    assert_int_equal(guards_fetch("GET /b.css", GZIP), 200);
     assert_string_equal(received.body, "b.css.gz");
 }
 
@@ -400,7 +294,7 @@ static void ordinary_urls_pass_an_open_route(void **unused)
 
 static void expect_forwarded(const char *request, const char *start)
 {
-    assert_int_equal(fetch(request, ALICE), SERVER);
+    assert_int_equal(guards_fetch(request, ALICE), SERVER);
     assert_memory_equal(server_got, start, strlen(start));
 }
 
@@ -419,7 +313,7 @@ static void only_the_own_reading_chooses_the_route(void **unused)
     expect_forwarded("DELETE /o/3F", "DELETE /o/3F ");
     assert_non_null(memmem(server_got, server_got_size, "X-Who: alice", 12));
     assert_null(memmem(server_got, server_got_size, "X-Other", 7));
-    configure("", ORDERS(LOGIN "," NAMES_USER "," APP) REST("backend: other"));
+    guards_configure("", ORDERS(LOGIN "," NAMES_USER "," APP) REST("backend: other"));
     expect_forwarded("GET /o/3F", "GET /o/3F ");
     assert_null(memmem(server_got, server_got_size, "X-Who", 5));
 }
@@ -431,18 +325,19 @@ static void another_spelling_keeps_what_a_login_protects(void **unused)
     static const struct site site = {
         NULL, ORDERS(LOGIN "," NAMES_USER "," APP) REST(APP), {{"GET /o/3F", 401, NULL}}};
     check_sites(&site, 1);
-    assert_int_equal(fetch("GET /o/3F", ALICE "X-Other: forged\r\n"), SERVER);
+    assert_int_equal(guards_fetch("GET /o/3F", ALICE "X-Other: forged\r\n"), SERVER);
     assert_null(memmem(server_got, server_got_size, "forged", 6));
-    assert_int_equal(fetch("GET /p", "X-Other: honest\r\n"), SERVER);
+    assert_int_equal(guards_fetch("GET /p", "X-Other: honest\r\n"), SERVER);
     assert_non_null(memmem(server_got, server_got_size, "honest", 6));
 
-    configure("", OWN_PART("/data/*") REST(APP));
+    guards_configure("", OWN_PART("/data/*") REST(APP));
     expect_forwarded("GET /data/A;b", "GET /data/alice/A;b ");
-    assert_int_equal(fetch("GET /Data/bob/a", ALICE), 403);
-    assert_int_equal(fetch("GET /data;a/bob/a", ALICE), 403);
-    configure(LOGIN ",", GUARD("/data/*", "rewrite: {path: '/data/{user}/{1}'}," APP) REST(APP));
-    assert_int_equal(fetch("GET /Data/bob/a", ALICE), 403);
-    configure("", OWN_PART("/data/*") REST("backend: other"));
+    assert_int_equal(guards_fetch("GET /Data/bob/a", ALICE), 403);
+    assert_int_equal(guards_fetch("GET /data;a/bob/a", ALICE), 403);
+    guards_configure(LOGIN ",",
+                     GUARD("/data/*", "rewrite: {path: '/data/{user}/{1}'}," APP) REST(APP));
+    assert_int_equal(guards_fetch("GET /Data/bob/a", ALICE), 403);
+    guards_configure("", OWN_PART("/data/*") REST("backend: other"));
     expect_forwarded("GET /Data/bob/a", "GET /Data/bob/a ");
 }
 
@@ -462,15 +357,17 @@ static void a_refusal_is_the_response_of_the_guards_route(void **unused)
         "{name: page, internal: on, " APP "}, " REST(FILES),
         {{"GET /X/a", 401, NULL}}};
     check_sites(&site, 1);
-    configure("", GUARD("/x/*", LOGIN ", error-pages: [{status: 401, reroute: '/{1}'}]," APP) //
-              "{name: f, paths: [/401.html], " FILES "}, " REST(APP));
-    assert_int_equal(fetch("GET /X/401.html", NULL), 401);
+    guards_configure("",
+                     GUARD("/x/*", LOGIN ", error-pages: [{status: 401, reroute: '/{1}'}]," APP) //
+                     "{name: f, paths: [/401.html], " FILES "}, " REST(APP));
+    assert_int_equal(guards_fetch("GET /X/401.html", NULL), 401);
     assert_string_equal(received.body, "401.html");
     assert_non_null(content_header("WWW-Authenticate"));
-    configure("", "{name: old, path-regex: ['^/old/(.*)'], response-headers: [{name: X-Why, value: "
-                  "old}], respond: {status: 410, body: 'no {1}', variables: on}}, " REST(
-                      "cors: {origins: ['*']}," APP));
-    assert_int_equal(fetch("GET /OLD/Ab", NULL), 410);
+    guards_configure(
+        "", "{name: old, path-regex: ['^/old/(.*)'], response-headers: [{name: X-Why, value: "
+            "old}], respond: {status: 410, body: 'no {1}', variables: on}}, " REST(
+                "cors: {origins: ['*']}," APP));
+    assert_int_equal(guards_fetch("GET /OLD/Ab", NULL), 410);
     assert_string_equal(received.body, "no Ab");
     assert_string_equal(content_header("X-Why"), "old");
 }
@@ -496,7 +393,7 @@ static void a_server_gets_one_leading_slash_unless_the_target_is_preserved(void 
     CHECK_SITES(sites);
     expect_forwarded("GET //api//a", "GET /api//a ");
     expect_forwarded("GET /x/..///api/a", "GET /api/a ");
-    configure("", GUARD("/admin/*", LOGIN "," APP) REST("preserve-target: on," APP));
+    guards_configure("", GUARD("/admin/*", LOGIN "," APP) REST("preserve-target: on," APP));
     expect_forwarded("GET //api/a", "GET //api/a ");
 }
 
@@ -516,7 +413,73 @@ static void a_listener_with_guards_refuses_unsafe_escapes(void **unused)
         {"allow-unsafe-escapes: on,",
          GUARD("/x", DENY) REST(APP),
          {{"GET /100%", SERVER, NULL}, {"GET /a%0A", SERVER, NULL}}},
+        {"allowed-escapes: [\"\\x251f\", \"\\x250D\"],",
+         GUARD("/x", DENY) REST(APP),
+         {{"GET /a%1Fb", SERVER, NULL},
+          {"GET /Icon%0d", SERVER, NULL},
+          {"GET /a%1F%0A", 400, NULL},
+          {"GET /%u002e", 400, NULL}}},
         {NULL, REST(APP), {{"GET /100%", SERVER, NULL}, {"GET /a%0A", SERVER, NULL}}},
+    };
+    CHECK_SITES(sites);
+}
+
+#define TO(url) "Destination: " url "\r\n"
+
+static void a_destination_has_the_guards_of_its_url(void **unused)
+{
+    static const struct site sites[] = {
+        {"backend: app,",
+         GUARD("/private/*", LOGIN "," APP),
+         {{"MOVE /a", 401, TO("HTTP://elsewhere:80/private/a?b")},
+          {"COPY /a", 401, TO("/PRIVATE%2Fa")},
+          {"MOVE /a", 401, TO("/private")},
+          {"MOVE /a", SERVER, TO("/private/a") ALICE},
+          {"MOVE /a", SERVER, TO("https://h/open/a%20b")},
+          {"COPY /db/a", SERVER, TO("b?rev=1")},
+          {"POST /a", SERVER, TO("/private/a")}}},
+        {NULL,
+         GUARD("/private/*", LOGIN "," APP) REST(APP),
+         {{"MOVE /a", 401, TO("//private/a")},
+          {"MOVE /a", 401, TO("//h/private/a")},
+          {"MOVE /open/a", 401, TO("private/a")},
+          {"MOVE /a", 400, TO("/open/../private/a")},
+          {"MOVE /a", 400, TO("/open/a#/../../private/a")},
+          {"MOVE /a", 400, TO("http://h%2Fprivate/a")},
+          {"MOVE /a", 400, TO("http%3A//h/private/a")}}},
+        {NULL,
+         GUARD("/d/private/*", DENY) REST(APP),
+         {{"MOVE /d/a", 403, TO("private/a")},
+          {"MOVE /a", 400, TO("/b") TO("/d/private/a")},
+          {"MOVE /a", 400, TO("/d/pri\tvate/a")},
+          {"MOVE /a", 400, TO("/d/%u0070rivate/a")}}},
+        {LOGIN ", backend: app,",
+         GUARD("/open/*", "authentication: off," APP),
+         {{"MOVE /open/a", 401, TO("/a")}, {"MOVE /open/a", SERVER, TO("/open/b")}}},
+        {NULL, REST(APP), {{"MOVE /a", SERVER, TO("/b/../c%")}}},
+    };
+    CHECK_SITES(sites);
+}
+
+static void the_highest_cost_of_all_readings_counts(void **unused)
+{
+#define QUOTA  "rate-limits: [*forty],"
+#define COSTLY "rate-limit-cost: 19," APP
+#define STEPS(first, second)                                                                   \
+    {                                                                                          \
+        {"GET " first, SERVER, NULL}, {"GET " second, SERVER, NULL}, {"GET /a", SERVER, NULL}, \
+            {"GET /a", SERVER, NULL},                                                          \
+        {                                                                                      \
+            "GET /a", 429, NULL                                                                \
+        }                                                                                      \
+    }
+    static const struct site sites[] = {
+        {NULL, GUARD("/report", QUOTA COSTLY) REST(QUOTA APP), STEPS("/REPORT", "/report/")},
+        {QUOTA, GUARD("/report", COSTLY) REST(APP), STEPS("/REPORT", "/report")},
+        {QUOTA APP ",", GUARD("/report", COSTLY), STEPS("/REPORT", "/report/")},
+        {QUOTA, GUARD("/a.php", "rate-limit-cost: 19," PHP) SCRIPTS REST(APP),
+         STEPS("/a.php/x", "/a.php")},
+        {QUOTA, GUARD("/a", APP) REST(COSTLY), STEPS("/A", "/b")},
     };
     CHECK_SITES(sites);
 }
@@ -553,15 +516,15 @@ static void an_error_page_does_not_serve_what_was_refused(void **unused)
     };
     CHECK_SITES(sites);
     content_expect_error("Unauthorized");
-    configure(PAGE("{route: page}"),
-              NAMED("files: {root: %, try: [/401.html]}") REST(LOGIN "," FILES));
-    assert_int_equal(fetch("GET /a.html", NULL), 401);
+    guards_configure(PAGE("{route: page}"),
+                     NAMED("files: {root: %, try: [/401.html]}") REST(LOGIN "," FILES));
+    assert_int_equal(guards_fetch("GET /a.html", NULL), 401);
     assert_string_equal(received.body, "401.html");
 
-    configure(PAGE("/index.php"), GUARD("/admin/*", DENY) SCRIPTS REST(FILES));
-    assert_int_equal(fetch("GET /admin/secret", NULL), SERVER);
+    guards_configure(PAGE("/index.php"), GUARD("/admin/*", DENY) SCRIPTS REST(FILES));
+    assert_int_equal(guards_fetch("GET /admin/secret", NULL), SERVER);
     assert_null(memmem(server_got, server_got_size, "/admin/secret", 13));
-    assert_int_equal(fetch("GET /missing", NULL), SERVER);
+    assert_int_equal(guards_fetch("GET /missing", NULL), SERVER);
     assert_non_null(memmem(server_got, server_got_size, "/missing", 8));
 }
 
@@ -729,8 +692,8 @@ static void an_opt_out_follows_only_a_target_that_the_configuration_names(void *
     };
     CHECK_SITES(sites);
 
-    configure(LOGIN ",",
-              GUARD("/pub/*", "authentication: off, accel-redirect: on," APP) REST(FILES));
+    guards_configure(LOGIN ",",
+                     GUARD("/pub/*", "authentication: off, accel-redirect: on," APP) REST(FILES));
     int client = rig_request(&rig, "GET /pub/x HTTP/1.1\r\nHost: h\r\n\r\n");
     int server = content_accept();
     rig_say(server, "HTTP/1.1 200 OK\r\nX-Accel-Redirect: /a.html\r\nContent-Length: 0\r\n\r\n");
@@ -755,6 +718,8 @@ int main(void)
         CONTENT_TEST(a_refusal_is_the_response_of_the_guards_route),
         CONTENT_TEST(a_server_gets_one_leading_slash_unless_the_target_is_preserved),
         CONTENT_TEST(a_listener_with_guards_refuses_unsafe_escapes),
+        CONTENT_TEST(a_destination_has_the_guards_of_its_url),
+        CONTENT_TEST(the_highest_cost_of_all_readings_counts),
         CONTENT_TEST(an_error_page_does_not_serve_what_was_refused),
         CONTENT_TEST(only_a_deny_route_can_hand_over_by_its_error_page),
         CONTENT_TEST(a_request_with_too_many_readings_is_refused),

@@ -76,7 +76,7 @@ sources = []
 foreach name : shared.keys()
   sources += name + '_test.c'
 endforeach
-program = executable('tests', sources, 'http2_client.c',
+program = executable('tests', sources, 'guards_rig.c', 'http2_client.c',
   link_with: [content_lib, frames_lib, quic_client_lib, waf_rig_lib],
   dependencies: [stream_rig_dep, jansson_dep, zlib_dep, zstd_dep, dependency('libbrotlidec'),
     runner_dep])
@@ -90,10 +90,12 @@ shared = {
   'cache': 'dataplane/stream/cache dataplane/cache',
   'cache_authentication': 'dataplane/stream/cache dataplane/stream/filter/auth',
   'cache_collapse': 'dataplane/stream/cache dataplane/cache',
+  'cache_guesses': 'dataplane/stream/cache dataplane/cache',
   'cache_invalidate': 'dataplane/stream/cache dataplane/cache',
   'cache_micro': 'dataplane/stream/cache dataplane/cache',
   'cache_post': 'dataplane/stream/cache',
   'cache_shield': 'dataplane/stream/cache dataplane/cache',
+  'cache_signed': 'dataplane/stream/cache dataplane/stream/http',
   'cache_slices': 'dataplane/stream/cache dataplane/cache',
   'matching': 'dataplane/regex dataplane/stream/route dataplane/stream/filter',
 }

@@ -192,7 +192,7 @@ unit_tests = [
 
   {'dir': 'dataplane/stream/cache', 'prefix': 'cache_',
     'deps': [cache_rig_dep, http_cache_dep],
-    'shared': ['catch_up', 'purge_parse']},
+    'shared': ['catch_up', 'forecast', 'purge_parse']},
   {'dir': 'dataplane/stream/cache/rules', 'prefix': 'cache_rules_',
     'deps': [cache_rules_dep, config_dep],
     'rigs': ['dataplane/stream/cache/rules/scene.c', 'base/config/texts.c'],

@@ -107,7 +107,7 @@ static void set_target(struct hap_scope scope, const struct hap_term *term, json
                         *query && !strstr(query, "{query}") ? "?" : "");
     if (path && !hap_is(path, "{path}"))
         import_set(import_map(route, "rewrite"), "path", path);
-    else if (!json_object_get(route, "cache"))
+    else
         import_set(route, "preserve-target", "on");
     if (host && *host && !hap_is(host, "{authority}"))
         import_set(import_map(route, "rewrite"), "host", host);

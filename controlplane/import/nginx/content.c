@@ -233,10 +233,8 @@ static void add_backend_routes(struct nginx *nginx, const struct state *state,
         struct state bypassed = nginx_assume(nginx, state, condition);
         nginx_finish(nginx, &bypassed, import_keep(nginx->import, json_deep_copy(keys)));
     }
-    if (cache) {
+    if (cache)
         json_object_set(keys, "cache", cache);
-        json_object_del(keys, "preserve-target");
-    }
     nginx_finish(nginx, state, keys);
 }
 

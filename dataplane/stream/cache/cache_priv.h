@@ -12,14 +12,18 @@
 #include "dataplane/stream/cache/forecast.h"
 #include "dataplane/stream/cache/rules/cache_rules.h"
 #include "dataplane/stream/exchange/subrequest.h"
+#include "dataplane/stream/http/signature.h"
 
 #define CACHE_MEMO_SLOTS 8192U
 // A range waits for at most this many earlier bytes of a body that is still arriving.
 #define RANGE_AHEAD_MAX (1U << 20)
-// The defaults of `wait-timeout`. A fetch is tentative if nothing suggests that its response will
-// be stored. It may be a long poll, whose server must get each request and see each client leave.
-#define WAIT_MS           5000
-#define TENTATIVE_WAIT_MS 100
+// The defaults of `wait-timeout`. The wait is short if nothing suggests that the response will be
+// stored. It may be a long poll, whose server must get each request. The short wait grows with the
+// round trip to the server.
+#define WAIT_MS            5000U
+#define SHORT_WAIT_MIN_MS  100U
+#define SHORT_WAIT_MAX_MS  1000U
+#define SHORT_WAIT_STEP_NS (50 * NANOSECONDS_PER_MILLISECOND) // between two looks at the round trip
 
 // A set of hashes that expire. It is direct-mapped, and may lose or confuse entries: no response
 // depends on it.
@@ -91,6 +95,7 @@ struct cache_client {
     uint8_t phase;           // enum cache_phase
     uint8_t waits, fetches;  // so far
     bool alone;              // it no longer waits for other fetches
+    bool has_short_wait;
     bool tried_disk;
     bool watches_stall;    // `stall_timer` has been started
     bool reads_slices;     // it has joined those of `object`; the loads and the waiter are in use
@@ -102,9 +107,15 @@ struct cache_client {
     struct cache_reply reply;
     uint64_t checksum_from; // the offset of the first byte in `checksum`
     struct cache_load load, prefetch;
-    int64_t post_ms;      // when a POST was forwarded
-    uint64_t post_purges; // the sequence number of purges at that time
-    uint64_t waited_since_ns, wait_until_ns;
+    union { // a POST never waits
+        struct {
+            int64_t post_ms;      // when it was forwarded
+            uint64_t post_purges; // the sequence number of purges at that time
+        };
+        struct {
+            uint64_t waited_since_ns, wait_until_ns;
+        };
+    };
     struct cache_waiter waiter;
     struct timer timer, stall_timer;
 };
@@ -140,20 +151,26 @@ static inline bool is_transient_error(uint16_t status)
     return status == 404 || status == 429 || status >= 500;
 }
 
-// Returns true if the request has conditions that the server gets on a miss, unless the response
-// is expected to be cacheable.
+// Returns true if the request has conditions that the server gets on a miss, unless the URL is
+// known to be cacheable.
 static inline bool keeps_conditions(const struct cache_request *request)
 {
-    return request->route->cache.convert_conditional == CONFIG_OFF &&
-           (http_has(request->message, HTTP_IF_NONE_MATCH) ||
-            http_has(request->message, HTTP_IF_MODIFIED_SINCE));
+    return (http_has(request->message, HTTP_IF_NONE_MATCH) ||
+            http_has(request->message, HTTP_IF_MODIFIED_SINCE)) &&
+           (request->route->cache.convert_conditional == CONFIG_OFF ||
+            http_signs_headers(request->message));
 }
 
-static inline uint64_t wait_timeout_ns(const struct config_route_cache *config, bool is_tentative)
+static inline uint64_t wait_timeout_ns(const struct config_route_cache *config)
 {
-    uint64_t default_ms = is_tentative ? TENTATIVE_WAIT_MS : WAIT_MS;
     return config->wait_timeout_ns > 0 ? config->wait_timeout_ns
-                                       : default_ms * NANOSECONDS_PER_MILLISECOND;
+                                       : WAIT_MS * NANOSECONDS_PER_MILLISECOND;
+}
+
+// Returns true if the route gives the response a lifetime. None applies with credentials.
+static inline bool gets_configured_lifetime(const struct cache_request *request)
+{
+    return cache_has_configured_lifetime(&request->route->cache) && !has_credentials(request);
 }
 
 // Names the credential for which a request cannot use a stored response.
@@ -319,6 +336,14 @@ enum fetch_mode {
     FETCH_DISCARDING, // the body is not wanted
 };
 
+// When a fetch that has no response yet continues without its client. The server then does not see
+// the client leave, and a long poll would hand out a message that reaches nobody.
+enum fetch_survival {
+    FETCH_SURVIVES, // the URL's own responses or the configuration justify it
+    FETCH_SURVIVES_IF_AWAITED,
+    FETCH_ENDS_WITH_CLIENT,
+};
+
 struct fetch_plan {
     enum fetch_kind kind;
     const struct cache_query *query;
@@ -329,8 +354,8 @@ struct fetch_plan {
     struct cache_slice_gap gap; // of FETCH_SLICES
     bool other_variants;        // the lookup has passed over a variant of the key
     bool claims;                // other requests wait for it
-    bool is_tentative;
-    enum forecast forecast;
+    bool has_short_wait;
+    enum fetch_survival survival;
     struct cache_waiter *waiter; // armed if another fetch holds the claim; may be NULL
     fetch_reporter *report;
 };
@@ -348,6 +373,7 @@ struct fetch {
     struct cache_slice_writer writer;
     struct buffer *large; // holds the key, the group and `sent` if `bytes` is too small
     struct piece backlog; // received, and not yet taken by a stream
+    struct timer timer;   // updates the short wait of other requests
     uint64_t first, end;  // of a parked or resumed body: its bytes in the whole body
     uint64_t skip, left;  // of a resumed body: bytes before the client's, and the client's
     uint64_t expected;    // bytes of a resumed body yet to come; unknown: they are not counted
@@ -356,8 +382,8 @@ struct fetch {
     uint8_t kind;         // enum fetch_kind
     uint8_t mode;         // enum fetch_mode
     uint8_t due;          // enum fetch_report that the client has yet to get
-    uint8_t forecast;     // enum forecast
-    bool claimed, is_tentative;
+    uint8_t survival;     // enum fetch_survival
+    bool claimed;
     bool validates, fills_gap;
     bool checks_sum;       // only the skipped bytes can show that a resumed body is the same
     bool has_advanced;     // the client has got bytes of a resumed body
@@ -407,6 +433,8 @@ void fetch_abandon(struct fetch *fetch);
 
 // fetch_response.c
 
+// Returns how long a request waits for this fetch if its response is not likely to be stored.
+uint32_t fetch_short_wait_ms(const struct fetch *fetch);
 // Decides what becomes of a final response: sets `mode`, `outcome` and `due`. It ends no exchange.
 enum error fetch_receive_headers(struct fetch *fetch, const struct http_message *response);
 
@@ -460,7 +488,7 @@ enum serve_result slices_serve(struct cache_client *client);
 // Gives the worker's entry the ID of its body: that of `same_body`, or after NULL a new one.
 void compressed_identify(struct fetch *fetch, const struct cache_object *same_body);
 // Implements handler.use_coding.
-bool compressed_use(struct exchange *exchange, enum config_coding coding, uint64_t *size);
+bool compressed_use(struct exchange *exchange, enum config_coding coding);
 
 // post.c
 
@@ -474,7 +502,7 @@ void post_end(struct cache_client *client);
 
 // resume.c
 
-// Returns true if the response has the validator that the fetch sent in If-Range.
+// Returns true if the response has the strong validator of `fetch->old`.
 bool resume_has_same_validator(const struct fetch *fetch, const struct http_message *response);
 // Starts to pass on the bytes from `fetch->first` to `fetch->end` that the client lacks.
 void resume_begin(struct fetch *fetch);

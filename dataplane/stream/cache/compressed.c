@@ -214,7 +214,7 @@ static bool is_kept(const struct cache_client *client)
            !(client->transfer && client->transfer->trailers.buffer);
 }
 
-bool compressed_use(struct exchange *exchange, enum config_coding coding, uint64_t *size)
+bool compressed_use(struct exchange *exchange, enum config_coding coding)
 {
     struct cache_client *client = client_of(exchange);
     struct cache_worker *worker = client->worker;
@@ -231,6 +231,6 @@ bool compressed_use(struct exchange *exchange, enum config_coding coding, uint64
     bool used = found || start_copy(client, coding, query, copy);
     cache_object_release(worker->thread, copy);
     if (used)
-        *size = client->reply.end = cache_object_size(client->transfer->object);
+        client->reply.end = cache_object_size(client->transfer->object);
     return used;
 }

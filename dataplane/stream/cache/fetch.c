@@ -19,6 +19,11 @@ static struct buffers *buffers_of(const struct fetch *fetch)
     return transport_buffers(fetch->worker->transport);
 }
 
+static struct timer_wheel *timers_of(const struct fetch *fetch)
+{
+    return transport_timers(fetch->worker->transport);
+}
+
 static void end_request(struct fetch *fetch)
 {
     if (fetch->requesting)
@@ -43,6 +48,7 @@ static void return_budget(struct http_cache *cache)
 static void destroy(struct fetch *fetch)
 {
     struct cache_worker *worker = fetch->worker;
+    timer_cancel(timers_of(fetch), &fetch->timer);
     cache_waiter_cancel(&fetch->store.waiter);
     cache_fetch_end(worker->thread, &fetch->store, fetch->outcome);
     cache_slices_end(worker->thread, &fetch->writer, fetch->outcome);
@@ -342,11 +348,24 @@ static const struct upstream_ops fetch_ops = {
     .done = finish,
 };
 
-// Clients that all give up before a slow server responds would otherwise never fill the cache.
+// Tells the waiting requests how far away the server is. Few fetches last long enough for this.
+static void update_short_wait(struct timer *timer, uint64_t now_ns, void *context)
+{
+    struct fetch *fetch = CONTAINER_OF(timer, struct fetch, timer);
+    if (fetch->mode != FETCH_AWAITING)
+        return;
+    cache_fetch_set_short_wait(&fetch->store, fetch_short_wait_ms(fetch));
+    if (!fetch->subrequest.upstream.established)
+        timer_start(timers_of(fetch), timer, now_ns + SHORT_WAIT_STEP_NS);
+}
+
+// A credential may be in any header, so a request that has one is recognized only now.
 static bool is_response_wanted(const struct fetch *fetch)
 {
-    return fetch->claimed && (!fetch->is_tentative || (fetch->store.was_awaited &&
-                                                       fetch->forecast != FORECAST_UNCACHEABLE));
+    if (!fetch->claimed || fetch->survival == FETCH_ENDS_WITH_CLIENT)
+        return false;
+    return fetch->survival == FETCH_SURVIVES ||
+           (fetch->store.was_awaited && !cache_has_credential_header(&fetch->client->request));
 }
 
 void fetch_abandon(struct fetch *fetch)
@@ -443,8 +462,8 @@ static struct fetch *create(struct cache_client *client, const struct fetch_plan
     fetch->worker = worker;
     fetch->report = plan->report;
     fetch->kind = (uint8_t)plan->kind;
-    fetch->is_tentative = plan->is_tentative;
-    fetch->forecast = (uint8_t)plan->forecast;
+    fetch->survival = (uint8_t)plan->survival;
+    timer_init(&fetch->timer, update_short_wait);
     fetch->request = client->request;
     fetch->request.login.identity = NULL; // the fetch may outlive it
     fetch->fills_gap = plan->forward.range == CACHE_RANGE_GAP;
@@ -498,7 +517,7 @@ static enum fetch_start claim(struct fetch *fetch, const struct fetch_plan *plan
     return fetch->claimed ? FETCH_STARTED : result == CACHE_CLAIM_BUSY ? FETCH_BUSY : FETCH_CHANGED;
 }
 
-enum fetch_start fetch_start(struct cache_client *client, const struct fetch_plan *plan)
+static enum fetch_start start(struct cache_client *client, const struct fetch_plan *plan)
 {
     struct exchange *exchange = exchange_of(client);
     struct fetch *fetch = create(client, plan);
@@ -523,8 +542,22 @@ enum fetch_start fetch_start(struct cache_client *client, const struct fetch_pla
     }
     if (plan->kind == FETCH_BACKGROUND) // it yields to requests that have a client
         subrequest->upstream.dispatch.priority = WAITING_LOW;
+    else if (plan->claims)
+        timer_start(timers_of(fetch), &fetch->timer,
+                    http_stream_now_ns(&exchange->stream) + SHORT_WAIT_STEP_NS);
     upstream_start(&subrequest->upstream);
     return FETCH_STARTED;
+}
+
+enum fetch_start fetch_start(struct cache_client *client, const struct fetch_plan *plan)
+{
+    if (plan->forward.anonymous || !http_signs_headers(client->request.message))
+        return start(client, plan);
+    // The signature may cover the method, the conditions, the range and Accept-Encoding.
+    struct fetch_plan unedited = *plan;
+    unedited.forward =
+        (struct cache_forward){.client_conditionals = true, .range = CACHE_RANGE_CLIENT};
+    return start(client, &unedited);
 }
 
 void fetch_refresh(struct cache_client *client, const struct cache_query *query)

@@ -8,6 +8,15 @@
 #define MARKER_RENEWAL_MS 60000
 // How long an object that a background fetch has failed to confirm gets no further one.
 #define UNCONFIRMED_MS 86400000
+// A new connection with TLS 1.2 needs this many until the response.
+#define SHORT_WAIT_ROUND_TRIPS 4U
+
+uint32_t fetch_short_wait_ms(const struct fetch *fetch)
+{
+    uint64_t round_trip_us = upstream_round_trip_us(&fetch->subrequest.upstream);
+    return (uint32_t)min_u64(SHORT_WAIT_MIN_MS + SHORT_WAIT_ROUND_TRIPS * round_trip_us / 1000,
+                             SHORT_WAIT_MAX_MS);
+}
 
 static void discard(struct fetch *fetch, enum fetch_report report)
 {
@@ -107,26 +116,31 @@ static enum error pass(struct fetch *fetch, const struct http_message *response,
     return error;
 }
 
+static bool expects_store(const struct fetch *fetch)
+{
+    const struct forecast_subject subject = subject_of(&fetch->key, &fetch->request);
+    return gets_configured_lifetime(&fetch->request) ||
+           forecast_get(&fetch->worker->cache->forecasts, &subject).is_likely;
+}
+
 // Remembers that a response was not stored, so that later requests do not wait for each other.
 // Returns true if that holds for all requests.
 static bool remember(struct fetch *fetch, const struct cache_exchange *facts,
                      enum cache_reason reason)
 {
     struct http_cache *cache = fetch->worker->cache;
-    cache_refusals_note(&cache->refusals, &fetch->key, reason, facts->response->status,
+    const struct http_message *response = facts->response;
+    cache_refusals_note(&cache->refusals, &fetch->key, reason, response->status,
                         facts->response_ms);
     bool general = !has_credentials(&fetch->request) && !cache_reason_is_by_request(reason);
     fetch->outcome = general ? FETCH_OUTCOME_PASSED : FETCH_OUTCOME_UNSHARED;
-    if (general)
-        return true;
-    if (is_transient_error(facts->response->status)) {
-        const struct forecast_subject subject = subject_of(&fetch->key, &fetch->request);
-        if (forecast_get(&cache->forecasts, &subject) == FORECAST_CACHEABLE)
-            return false;
-    }
-    cache_memo_add(&cache->unshared, unshared_hash(&fetch->key, &fetch->request),
-                   facts->response_ms + UNSHARED_MS);
-    return false;
+    // The marker of such an error does not end the waiting for a URL that is likely cacheable.
+    if (is_transient_error(response->status)
+            ? cache_is_private(response) || (!general && !expects_store(fetch))
+            : !general)
+        cache_memo_add(&cache->unshared, unshared_hash(&fetch->key, &fetch->request),
+                       facts->response_ms + UNSHARED_MS);
+    return general;
 }
 
 static bool is_failure(uint16_t status)
@@ -149,25 +163,40 @@ static void forget_unshared(struct fetch *fetch, int64_t now_ms)
         cache_memo_add(memo, hash, 0);
 }
 
+// Returns true if a response that is not stored shows that waiting for the next one is futile. An
+// error for an anonymous client must not end the protection of a server in trouble, but some long
+// polls end with 408.
+static bool counts_against_waiting(const struct cache_exchange *facts, enum cache_reason reason)
+{
+    uint16_t status = facts->response->status;
+    if (has_credentials(facts->request) || status == 408)
+        return true;
+    if (status >= 400)
+        return cache_is_private(facts->response) || cache_has_credential_header(facts->request);
+    return !reason || !cache_reason_is_by_request(reason);
+}
+
 // Records what a response says about similar URLs. Without a `reason`, the worker's entry has its
 // metadata. Returns true if the server has stated a shared lifetime.
 static bool learn(struct fetch *fetch, const struct cache_exchange *facts, enum cache_reason reason)
 {
     const struct cache_meta *meta = &fetch->worker->entry.meta;
-    uint16_t status = facts->response->status;
-    enum forecast_evidence evidence = EVIDENCE_UNCACHEABLE;
-    // An error must not end the protection of a server in trouble. Some long polls end with 408.
-    bool is_exception = status >= 400 || (reason && cache_reason_is_by_request(reason) &&
-                                          !has_credentials(&fetch->request));
+    int64_t took_ms = facts->response_ms - facts->request_ms;
+    struct forecast_lesson lesson = {
+        .evidence = facts->response->status >= 400 ? EVIDENCE_ERROR : EVIDENCE_UNCACHEABLE,
+        .is_slow = took_ms > SHORT_WAIT_MIN_MS && took_ms > fetch_short_wait_ms(fetch),
+        .was_awaited = fetch->store.was_awaited,
+    };
     if (!reason && !(meta->flags & CACHE_META_ALWAYS_VALIDATE))
-        evidence = meta->flags & CACHE_META_EXPLICIT ? EVIDENCE_STATED_LIFETIME
-                                                     : EVIDENCE_GUESSED_LIFETIME;
-    else if (is_exception && status != 408)
+        lesson.evidence = meta->flags & CACHE_META_EXPLICIT ? EVIDENCE_STATED_LIFETIME
+                                                            : EVIDENCE_GUESSED_LIFETIME;
+    else if (!counts_against_waiting(facts, reason))
         return false;
+    lesson.is_unstored = lesson.evidence == EVIDENCE_STATED_LIFETIME &&
+                         facts->response->status == 304 && fetch->has_conditionals;
     const struct forecast_subject subject = subject_of(&fetch->key, &fetch->request);
-    forecast_learn(&fetch->worker->cache->forecasts, &subject, evidence,
-                   facts->response_ms - facts->request_ms > TENTATIVE_WAIT_MS / 2);
-    return evidence == EVIDENCE_STATED_LIFETIME;
+    forecast_learn(&fetch->worker->cache->forecasts, &subject, lesson);
+    return lesson.evidence == EVIDENCE_STATED_LIFETIME;
 }
 
 // Handles a 304 to the client's own conditions. If it states a lifetime, the next request fetches

@@ -5,11 +5,20 @@
 
 #include "base/hash/siphash.h"
 
-// A slot has a tag, and below it the doubt: how many cacheable responses must follow in a row until
-// the scope counts as cacheable. A scope in which both kinds alternate thus makes no request wait.
-#define DOUBT_MAX 3U
-#define SLOT_USED 4U
-#define NO_ENTRY  UINT32_MAX
+// A slot has a tag, and below it a signed score. A cacheable response adds 1, and a quick
+// uncacheable one subtracts 1. Waiting in vain for a slow one costs more, so it weighs more.
+#define SCORE_MASK  0xffU
+#define SLOW_WEIGHT 4
+#define DECISIVE    (-3) // a score that ends the waiting, whatever the wider scopes say
+
+static const struct {
+    int8_t min, likely, max;
+} scores[FORECAST_SCOPES] = {
+    [FORECAST_KEY] = {DECISIVE, 1, 1},
+    [FORECAST_PATH] = {DECISIVE, 1, 4},
+    [FORECAST_DIRECTORY] = {DECISIVE, 1, 10},
+    [FORECAST_SITE] = {-16, 3, 10},
+};
 
 static uint64_t hash_more(uint64_t hash, const void *data, size_t size)
 {
@@ -27,64 +36,83 @@ struct forecast_subject forecast_subject_of(const struct cache_key *key, const c
         if (text[--name] == '.' && extension == end)
             extension = name;
     }
-    uint64_t directory = hash_more(hash_more(has_credentials, route, strlen(route)), text, name);
+    uint64_t site =
+        hash_more(hash_more(has_credentials, route, strlen(route)), text, key->target_at);
+    uint64_t directory = hash_more(site, text + key->target_at, name - key->target_at);
     return (struct forecast_subject){{
         [FORECAST_KEY] = directory ^ key->hash,
         [FORECAST_PATH] = hash_more(directory, text + name, end - name),
         [FORECAST_DIRECTORY] = hash_more(directory, text + extension, end - extension),
+        [FORECAST_SITE] = site,
     }};
 }
 
 static uint32_t tag_of(uint64_t hash)
 {
-    return ((uint32_t)(hash >> 32) & ~DOUBT_MAX) | SLOT_USED;
+    return (uint32_t)(hash >> 32) & ~SCORE_MASK;
 }
 
-static uint32_t doubt_of(const struct forecast_table *table, const struct forecast_subject *subject,
-                         uint32_t scope)
+static int score_of(const struct forecast_table *table, const struct forecast_subject *subject,
+                    uint32_t scope)
 {
     uint64_t hash = subject->hashes[scope];
     uint32_t slot =
         atomic_load_explicit(&table->slots[scope][hash % FORECAST_SLOTS], memory_order_relaxed);
-    return (slot & ~DOUBT_MAX) == tag_of(hash) ? slot & DOUBT_MAX : NO_ENTRY;
+    return (slot & ~SCORE_MASK) == tag_of(hash) ? (int8_t)(slot & SCORE_MASK) : 0;
 }
 
-// Returns the doubt of the narrowest scope that has an entry, and sets `scope`.
-static uint32_t find_doubt(const struct forecast_table *table,
-                           const struct forecast_subject *subject, uint32_t *scope)
+// Returns 1 if the narrowest scope with enough evidence is for waiting, and -1 if it is against.
+// Returns 0 if there is no such scope.
+static int verdict_of(const struct forecast_table *table, const struct forecast_subject *subject)
 {
-    for (*scope = 0; *scope < FORECAST_SCOPES; ++*scope) {
-        uint32_t doubt = doubt_of(table, subject, *scope);
-        if (doubt != NO_ENTRY)
-            return doubt;
+    for (uint32_t scope = 0; scope < FORECAST_SCOPES; scope++) {
+        int score = score_of(table, subject, scope);
+        if (score >= scores[scope].likely || score <= DECISIVE)
+            return score > 0 ? 1 : -1;
     }
-    return NO_ENTRY;
+    return 0;
 }
 
-enum forecast forecast_get(const struct forecast_table *table,
-                           const struct forecast_subject *subject)
+struct forecast forecast_get(const struct forecast_table *table,
+                             const struct forecast_subject *subject)
 {
-    uint32_t scope;
-    if (find_doubt(table, subject, &scope) == 0)
-        return FORECAST_CACHEABLE;
-    return scope < FORECAST_DIRECTORY ? FORECAST_UNCACHEABLE : FORECAST_UNKNOWN;
+    int own = score_of(table, subject, FORECAST_KEY);
+    return (struct forecast){
+        .is_likely = verdict_of(table, subject) > 0,
+        .is_proven = own > 0,
+        .is_suspect = own < 0 || score_of(table, subject, FORECAST_PATH) < 0,
+    };
+}
+
+static int weight_of(struct forecast_lesson lesson)
+{
+    if (lesson.evidence < EVIDENCE_UNCACHEABLE)
+        return 1;
+    return !lesson.is_slow ? -1 : lesson.was_awaited ? INT8_MIN : -SLOW_WEIGHT;
 }
 
 void forecast_learn(struct forecast_table *table, const struct forecast_subject *subject,
-                    enum forecast_evidence evidence, bool is_slow)
+                    struct forecast_lesson lesson)
 {
-    const bool is_guess = evidence == EVIDENCE_GUESSED_LIFETIME;
-    const uint32_t goal = evidence == EVIDENCE_UNCACHEABLE ? DOUBT_MAX : 0;
-    uint32_t scope;
-    if (!is_slow && (is_guess || find_doubt(table, subject, &scope) == goal))
-        return;
-    for (scope = 0; scope < (is_guess ? FORECAST_PATH : FORECAST_SCOPES); scope++) {
-        uint32_t doubt = doubt_of(table, subject, scope);
-        if (doubt == goal) // a known exception, such as a long poll, says nothing about others
-            return;
+    const bool is_guess = lesson.evidence == EVIDENCE_GUESSED_LIFETIME;
+    const int weight = weight_of(lesson);
+    // Routine responses get no entries of their own, which would evict the exceptions.
+    const bool is_routine = !lesson.is_slow && !lesson.is_unstored &&
+                            (is_guess || verdict_of(table, subject) == weight);
+    // A player that is ahead of a live stream gets a quick 404 for each new segment.
+    const uint32_t end = is_guess                                               ? FORECAST_PATH
+                         : lesson.evidence == EVIDENCE_ERROR && !lesson.is_slow ? FORECAST_DIRECTORY
+                                                                                : FORECAST_SCOPES;
+    for (uint32_t scope = 0; scope < end; scope++) {
         uint64_t hash = subject->hashes[scope];
-        doubt = goal == 0 && doubt != NO_ENTRY ? doubt - 1 : goal;
-        atomic_store_explicit(&table->slots[scope][hash % FORECAST_SLOTS], tag_of(hash) | doubt,
-                              memory_order_relaxed);
+        int before = score_of(table, subject, scope);
+        int score = MAX(scores[scope].min, MIN(before + weight, scores[scope].max));
+        if (score != before && (before != 0 || !is_routine || scope >= FORECAST_DIRECTORY))
+            atomic_store_explicit(&table->slots[scope][hash % FORECAST_SLOTS],
+                                  tag_of(hash) | ((uint32_t)score & SCORE_MASK),
+                                  memory_order_relaxed);
+        // A known exception, such as a long poll, has already counted in the wider scopes.
+        if (weight < 0 && before <= (lesson.is_slow ? DECISIVE : -1))
+            return;
     }
 }

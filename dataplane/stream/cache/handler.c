@@ -160,10 +160,28 @@ static void fetch_ended(struct cache_waiter *waiter)
     look_up(client);
 }
 
+// Starts the timer of a waiting request. Returns false if its wait is over.
+static bool continue_wait(struct cache_client *client, uint64_t now_ns)
+{
+    const struct http_stream *stream = &exchange_of(client)->stream;
+    uint64_t wait_ns = wait_timeout_ns(&stream->route->cache), next_ns = UINT64_MAX;
+    if (client->has_short_wait) {
+        uint32_t wait_ms = client->waiter.short_wait_ms;
+        wait_ns = MAX(wait_ms, SHORT_WAIT_MIN_MS) * NANOSECONDS_PER_MILLISECOND;
+        next_ns = now_ns + SHORT_WAIT_STEP_NS;
+    }
+    uint64_t until_ns = min_u64(client->waited_since_ns + wait_ns, stream->deadline_ns);
+    timer_start(transport_timers(client->worker->transport), &client->timer,
+                min_u64(until_ns, next_ns));
+    return now_ns < until_ns;
+}
+
 static void wait_expired(struct timer *timer, uint64_t now_ns, void *context)
 {
     struct cache_client *client = CONTAINER_OF(timer, struct cache_client, timer);
     struct exchange *exchange = exchange_of(client);
+    if (continue_wait(client, now_ns))
+        return;
     stop_waiting(client);
     stats_add(&exchange->stream.env->counters->cache_wait_timeouts[counter_slot(exchange)], 1);
     if (now_ns >= exchange->stream.deadline_ns)
@@ -197,26 +215,24 @@ static void begin_wait(struct cache_client *client, const struct fetch_plan *pla
         client->waited_since_ms = cache_now_ms(client->worker);
         client->waited_since_ns = http_stream_now_ns(stream);
     }
-    uint64_t until_ns =
-        client->waited_since_ns + wait_timeout_ns(&stream->route->cache, plan->is_tentative);
+    client->has_short_wait = plan->has_short_wait;
     client->phase = CACHE_PHASE_WAITING;
     timer_init(&client->timer, wait_expired);
-    timer_start(transport_timers(client->worker->transport), &client->timer,
-                min_u64(until_ns, stream->deadline_ns));
+    (void)continue_wait(client, http_stream_now_ns(stream));
     exchange->downstream->flow(exchange);
 }
 
-// Chooses what the server is asked for.
+// Chooses what the server is asked for. `is_proven`: the URL is known to be cacheable.
 static struct cache_forward plan_forward(const struct cache_client *client,
                                          const struct lookup *lookup, bool expects_pass,
-                                         bool expects_store)
+                                         bool is_proven)
 {
     const struct http_message *request = client->request.message;
     const struct cache_object *object = lookup->stored;
     // A response without a lifetime gains nothing from the cache's conditions.
     bool has_no_lifetime = object && stored_of(object).meta->flags & CACHE_META_ALWAYS_VALIDATE;
     bool keeps = keeps_conditions(&client->request) &&
-                 (!expects_store || has_no_lifetime || client->fetches > 0);
+                 (!is_proven || has_no_lifetime || client->fetches > 0);
     // After one fetch has led nowhere, the client's request is sent as it is.
     if (!object || client->fetches > 0)
         return (struct cache_forward){
@@ -246,6 +262,17 @@ static bool select_any(void *context, struct span variant)
     return true;
 }
 
+// Clients that all give up before a slow server responds would never fill the cache, so a fetch
+// that others wait for may outlive its client.
+static enum fetch_survival plan_survival(const struct cache_request *request, bool is_justified,
+                                         struct forecast forecast)
+{
+    if (is_justified || request->route->cache.wait_timeout_ns > 0)
+        return FETCH_SURVIVES;
+    return forecast.is_suspect || has_credentials(request) ? FETCH_ENDS_WITH_CLIENT
+                                                           : FETCH_SURVIVES_IF_AWAITED;
+}
+
 // Starts a fetch, or waits for one. Returns false if the lookup must be repeated.
 static bool fetch_or_wait(struct cache_client *client, const struct lookup *lookup)
 {
@@ -255,10 +282,10 @@ static bool fetch_or_wait(struct cache_client *client, const struct lookup *look
     const struct cache_meta *meta = lookup->stored ? stored_of(lookup->stored).meta : NULL;
     const struct config_route_cache *config = &client->request.route->cache;
     const struct forecast_subject subject = subject_of(&lookup->query.key, &client->request);
-    enum forecast forecast = forecast_get(&worker->cache->forecasts, &subject);
-    // A configured lifetime does not apply to a request with credentials.
-    bool expects_store = forecast == FORECAST_CACHEABLE || (cache_has_configured_lifetime(config) &&
-                                                            !has_credentials(&client->request));
+    const struct forecast forecast = forecast_get(&worker->cache->forecasts, &subject);
+    bool is_proven = forecast.is_proven || gets_configured_lifetime(&client->request) ||
+                     (meta && meta->flags & CACHE_META_EXPLICIT);
+    bool expects_store = is_proven || forecast.is_likely;
     bool is_marked = seen && !lookup->stored && now_ms < stored_of(seen).meta->expires_ms &&
                      !(expects_store && is_transient_error(stored_of(seen).meta->status));
     bool expects_pass =
@@ -269,14 +296,17 @@ static bool fetch_or_wait(struct cache_client *client, const struct lookup *look
         .query = &lookup->query,
         .seen = seen,
         .old = client->fetches == 0 ? lookup->stored : NULL,
-        .forward = plan_forward(client, lookup, expects_pass, expects_store),
+        .forward = plan_forward(client, lookup, expects_pass, is_proven),
         .other_variants = lookup->other_variants,
         .claims = !client->alone && !expects_pass && cache_may_collapse(&client->request, meta),
-        .is_tentative = !lookup->stored && config->wait_timeout_ns == 0 && !expects_store,
-        .forecast = forecast,
+        .has_short_wait = !lookup->stored && config->wait_timeout_ns == 0 && !expects_store,
+        .survival = plan_survival(&client->request, is_proven || lookup->stored, forecast),
         .waiter = &client->waiter,
         .report = receive_report,
     };
+    // Such a request keeps its conditions, so its fetch would end in a 304 for it alone.
+    plan.claims &=
+        !keeps_conditions(&client->request) || !http_signs_headers(client->request.message);
     uint8_t variant[CACHE_VARIANT_SIZE_MAX];
     if (seen) {
         plan.variant = cache_object_variant(seen);

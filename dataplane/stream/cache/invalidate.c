@@ -74,7 +74,8 @@ static void invalidate_route(void *context, const struct config_http_route *rout
     route = config_route_on(config, self->exchange->stream.listener, route->index);
     if (route->cache.enabled != CONFIG_ON || config_route_bypasses_cache(route))
         return;
-    if (!cache_key_is_exact(route) || self->exchange->stream.original_request) {
+    if (!cache_key_is_exact(route) || self->exchange->stream.original_request ||
+        (route->preserve_target == CONFIG_ON && self->exchange->stream.original_path.size > 0)) {
         const struct cache_request request = {
             .message = &self->direct, .route = route, .login.entries = config->authentications};
         struct cache_key key;

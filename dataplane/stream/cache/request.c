@@ -62,6 +62,7 @@ enum cache_reason request_init(struct cache_request *request, const struct http_
     enum cache_reason reason = cache_request_init(request, &stream->request, route, flags, &login);
     cache_request_set_listener(request, listener);
     request->original_target = stream->original_target;
+    request->original_path = stream->original_path;
     if (login.entry_count > 0 && has_hidden_credential(request, stream))
         request->flags |= CACHE_REQUEST_HIDDEN_CREDENTIAL;
     // An earlier route has authenticated the client, so this one cannot have the user in its key.

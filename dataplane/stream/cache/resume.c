@@ -12,13 +12,14 @@
 #include "dataplane/stream/cache/cache_priv.h"
 #include "dataplane/stream/http/conditional.h"
 
-// The request's If-Range has the validator. A 206 need not repeat a date (RFC 9110 section 15.3.7).
+// A 206 need not repeat the date that If-Range has (RFC 9110 section 15.3.7).
 bool resume_has_same_validator(const struct fetch *fetch, const struct http_message *response)
 {
-    struct span wanted = cache_field_value(&fetch->sent, HTTP_IF_RANGE);
+    struct span wanted = cache_strong_validator(stored_of(fetch->old));
     bool is_etag = http_etag_is_strong(wanted);
     struct span value = cache_field_value(response, is_etag ? HTTP_ETAG : HTTP_LAST_MODIFIED);
-    return span_equal(value, wanted) || (response->status == 206 && !is_etag && value.size == 0);
+    return span_equal(value, wanted) ||
+           (fetch->fills_gap && response->status == 206 && !is_etag && value.size == 0);
 }
 
 // A weak ETag cannot show that the bytes are the same, but it can show that they are not.
@@ -73,16 +74,17 @@ void resume_receive_headers(struct fetch *fetch, const struct http_message *resp
     struct http_range range = {0, CACHE_SIZE_UNKNOWN};
     uint64_t size = CACHE_SIZE_UNKNOWN;
     bool usable = response->status == stored_of(fetch->old).meta->status;
+    bool has_validator = cache_has_strong_validator(stored_of(fetch->old));
     if (response->status == 206)
-        usable = fetch->fills_gap &&
+        usable = has_validator &&
                  http_content_range_parse(cache_field_value(response, HTTP_CONTENT_RANGE), &range,
                                           &size) &&
                  range.first <= reply->first && range.end > reply->first &&
                  (reply->end != CACHE_SIZE_UNKNOWN || size != CACHE_SIZE_UNKNOWN);
     bool has_length = response->status != 206 && response->body == HTTP_BODY_LENGTH;
     if (!usable || !fits_headers(fetch, response, has_length ? response->body_size : size) ||
-        (fetch->fills_gap ? !resume_has_same_validator(fetch, response)
-                          : has_other_etag(fetch, response))) {
+        (has_validator ? !resume_has_same_validator(fetch, response)
+                       : has_other_etag(fetch, response))) {
         end_with(fetch, FETCH_REPORT_BROKEN, REFUSAL_BAD_ANSWER);
         return;
     }
@@ -90,7 +92,7 @@ void resume_receive_headers(struct fetch *fetch, const struct http_message *resp
         reply->end = size;
     fetch->first = range.first;
     fetch->end = range.end;
-    fetch->checks_sum = !fetch->fills_gap;
+    fetch->checks_sum = !has_validator;
     resume_begin(fetch);
     if (fetch->checks_sum && !has_length && reply->end != CACHE_SIZE_UNKNOWN)
         fetch->expected = cache_object_size(fetch->old);

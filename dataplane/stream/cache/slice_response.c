@@ -134,7 +134,8 @@ enum cache_reason slices_accept_response(struct fetch *fetch, const struct cache
         plan.first = entry->fill.first;
         plan.end = plan.first + entry->fill.size;
     }
-    uint64_t needed = fetch->writer.plan.first;
+    // A signed request has the client's own range, which may begin within a slice.
+    uint64_t needed = MAX(fetch->writer.plan.first, fetch->client ? fetch->client->reply.first : 0);
     if (plan.first > needed || plan.end <= needed)
         return CACHE_REASON_PARTIAL;
     fetch->first = plan.first;

@@ -49,7 +49,7 @@ void stall_watch(struct cache_client *client, enum cache_use use,
     // page.
     bool demands = use == CACHE_USE_REJECTED ||
                    !cache_may_collapse(&client->request, stored_of(client->object).meta);
-    uint64_t timeout_ns = config->stale_timeout_ns + (demands ? wait_timeout_ns(config, false) : 0);
+    uint64_t timeout_ns = config->stale_timeout_ns + (demands ? wait_timeout_ns(config) : 0);
     client->watches_stall = true;
     timer_init(&client->stall_timer, fire);
     timer_start(transport_timers(transport), &client->stall_timer,

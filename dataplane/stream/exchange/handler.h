@@ -36,8 +36,8 @@ struct handler {
     // configuration, in which the request has `route`. That may be NULL.
     bool (*may_migrate)(const struct exchange *exchange, const struct config_http_route *route);
     // Optional. Runs while headers are being sent. Returns true if the handler will send the body
-    // in `coding` itself. It then sets `*size`, which is UINT64_MAX if it is unknown.
-    bool (*use_coding)(struct exchange *exchange, enum config_coding coding, uint64_t *size);
+    // in `coding` itself.
+    bool (*use_coding)(struct exchange *exchange, enum config_coding coding);
 };
 
 // Forwards the request to `exchange->backend`.

@@ -116,18 +116,6 @@ static enum refusal retarget(struct exchange *exchange, struct span target, bool
     return (enum refusal)fault;
 }
 
-static void remove_fields(struct http_message *request, uint64_t ids)
-{
-    uint16_t kept = 0;
-    for (uint32_t i = 0; i < request->field_count; i++) {
-        if (!(ids & HTTP_FIELD_BIT(request->fields[i].id)))
-            request->fields[kept++] = request->fields[i];
-    }
-    request->field_count = kept;
-    request->known &= ~ids;
-    request->repeated &= ~ids;
-}
-
 static enum refusal change_request(struct exchange *exchange, const struct move *move)
 {
     struct http_stream *stream = &exchange->stream;
@@ -147,7 +135,8 @@ static enum refusal change_request(struct exchange *exchange, const struct move 
     if (refusal != REFUSAL_NONE)
         return refusal;
     if (move->as_get)
-        remove_fields(request, HTTP_FIELD_BIT(HTTP_EXPECT) | HTTP_FIELD_BIT(HTTP_CONTENT_LENGTH));
+        http_remove_fields(request,
+                           HTTP_FIELD_BIT(HTTP_EXPECT) | HTTP_FIELD_BIT(HTTP_CONTENT_LENGTH));
     exchange->drops_body |= move->as_get;
     if (move->as_get && exchange->buffered_request)
         buffered_request_destroy(exchange);
@@ -361,7 +350,7 @@ bool hops_take_error_page(struct exchange *exchange, uint16_t status)
                     : page->keep_status == CONFIG_ON ? status
                                                      : 0;
     if (state->status != 0) // the client's conditions are not about the page
-        remove_fields(&exchange->stream.request, HTTP_CONDITIONS);
+        http_remove_fields(&exchange->stream.request, HTTP_CONDITIONS);
     follow_template(exchange, path,
                     (struct move){.first = page->reroute.route,
                                   .as_get = path || (state->status != 0 && is_body_spent(exchange)),
@@ -471,7 +460,7 @@ static void repeat_unconditionally(struct exchange *exchange)
 {
     struct http_stream *stream = &exchange->stream;
     exchange->hops.reroute->drops_conditions = false;
-    remove_fields(&stream->request, HTTP_CONDITIONS);
+    http_remove_fields(&stream->request, HTTP_CONDITIONS);
     move_request(exchange, &(struct move){.first = stream->route->index, .follows_response = true});
 }
 

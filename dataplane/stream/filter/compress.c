@@ -2,11 +2,10 @@
 // edit headers, and judges the response as they have left it.
 #include "dataplane/stream/filter/compress.h"
 
-#include "base/bytes/byte_writer.h"
 #include "dataplane/stream/compress/negotiate.h"
 #include "dataplane/stream/filter/header_values.h"
 #include "dataplane/stream/filter/service.h"
-#include "dataplane/stream/http/conditional.h"
+#include "dataplane/stream/http/signature.h"
 
 #define ETAG_SIZE_MAX 1024U // a response with a longer one is not compressed
 
@@ -20,103 +19,11 @@ static bool wants_route(const struct config *config, const struct config_http_ro
     return route->compression.enabled == CONFIG_ON;
 }
 
-// The bytes of an encoder depend on timing, so their tag is weak (RFC 9110 section 8.8.1). A weak
-// tag never meets If-Match. The suffix shows that the server's tag was strong, and can be restored.
-static void edit_etag(const struct http_message *response, enum config_coding coding,
-                      bool omits_suffix, struct header_edits *edits)
-{
-    struct span etag = header_first_value(response, edits, HTTP_ETAG);
-    if (etag.size == 0 || http_starts_with(etag, "W/") ||
-        span_has_text(etag, http_etag_suffixes[coding]))
-        return;
-    const char *suffix = omits_suffix ? "" : http_etag_suffixes[coding];
-    size_t at = etag.size - (etag.data[etag.size - 1] == '"');
-    uint32_t size = (uint32_t)(strlen("W/") + etag.size + strlen(suffix));
-    struct byte_writer text = byte_writer_of((uint8_t *)header_edits_reserve(edits, size), size);
-    bytes_put_string(&text, "W/");
-    bytes_put(&text, span_of(etag.data, at));
-    bytes_put_string(&text, suffix);
-    bytes_put(&text, span_of(etag.data + at, etag.size - at));
-    header_edits_drop(edits, edits->count, "ETag");
-    header_edits_add(edits, HTTP_SET, "ETag", bytes_written(&text));
-}
-
-// Removes `W/` from the tag that begins at `tag`, and returns the number of removed bytes.
-static size_t remove_weak_prefix(uint8_t *tag, size_t size)
-{
-    if (size < 2 || memcmp(tag, "W/", 2) != 0)
-        return 0;
-    memmove(tag, tag + 2, size - 2);
-    return 2;
-}
-
-// Restores the server's form of each tag that has the suffix, and returns true if there was one.
-// Spaces fill the rest of the line.
-static bool remove_suffix(const struct http_message *request, struct http_field *field,
-                          struct span suffix)
-{
-    uint8_t *value = (uint8_t *)(uintptr_t)request->bytes + field->value_at;
-    size_t size = field->value_size, kept = 0, tag_at = 0;
-    bool is_quoted = false;
-    for (size_t at = 0; at < size;) {
-        size_t end = at + suffix.size;
-        if ((end == size || (end < size && strchr("\", ]", value[end]))) &&
-            memcmp(value + at, suffix.data, suffix.size) == 0) {
-            kept -= remove_weak_prefix(value + tag_at, kept - tag_at);
-            tag_at = kept;
-            at = end;
-            continue;
-        }
-        is_quoted ^= value[at] == '"';
-        if (!is_quoted && strchr(", \t[", value[at]))
-            tag_at = kept + 1;
-        value[kept++] = value[at++];
-    }
-    memset(value + kept, ' ', size - kept);
-    field->value_size = (uint16_t)kept;
-    return kept < size;
-}
-
-void compress_restore_etags(struct http_stream *stream)
-{
-    const struct http_message *request = &stream->request;
-    for (uint32_t i = 0; i < request->field_count; i++) {
-        struct http_field *field = &request->fields[i];
-        bool has_tags =
-            (field->id == HTTP_IF_MATCH && !http_has(request, HTTP_RANGE)) ||
-            field->id == HTTP_IF_NONE_MATCH ||
-            (field->name_size == 2 && http_starts_with(http_name(request, field), "if")); // WebDAV
-        for (uint32_t coding = 0; has_tags && coding < CONFIG_CODINGS; coding++) {
-            struct span suffix = span_of_string(http_etag_suffixes[coding]);
-            if (span_has_text(http_value(request, field), http_etag_suffixes[coding]) &&
-                remove_suffix(request, field, suffix))
-                stream->compression.held |= (uint8_t)(1U << coding);
-        }
-    }
-}
-
 static enum filter_verdict request_headers(struct http_stream *stream, void *state)
 {
     if (stream->request.method != HTTP_GET || http_has(&stream->request, HTTP_IF_NONE_MATCH))
         compress_restore_etags(stream);
     return FILTER_CONTINUE;
-}
-
-// RFC 9110 section 15.4.5: a 304 has the tag of the response that the client holds.
-static void edit_not_modified(const struct http_stream *stream, const struct http_message *response,
-                              enum config_coding coding, struct header_edits *edits)
-{
-    const struct http_message *request = &stream->request;
-    uint32_t held = stream->compression.held;
-    bool omits_suffix = compress_config(stream)->weak_etag == CONFIG_ON ||
-                        span_has_text(header_first_value(request, NULL, HTTP_IF_NONE_MATCH), "W/");
-    if (held)
-        edit_etag(response, held & 1U << coding ? coding : (enum config_coding)__builtin_ctz(held),
-                  false, edits);
-    else if (coding != CONFIG_CODINGS &&
-             !header_values_list(header_values_of(request, NULL, HTTP_IF_NONE_MATCH),
-                                 header_first_value(response, edits, HTTP_ETAG)))
-        edit_etag(response, coding, omits_suffix, edits);
 }
 
 static bool has_no_transform(const struct http_message *message, const struct header_edits *edits)
@@ -161,9 +68,11 @@ static void response_headers(struct http_stream *stream, void *state,
     if (!header_values_list(vary, span_of_string("accept-encoding")) &&
         !header_values_list(vary, span_of_string("*")))
         header_edits_add(edits, HTTP_ADD, "Vary", span_of_string("Accept-Encoding"));
+    if (http_signs_headers(request)) // the client compares the object's length, tag and checksum
+        return;
     enum config_coding coding = compress_choose_coding(config, request, 0);
     if (response->status == 304)
-        return edit_not_modified(stream, response, coding, edits);
+        return compress_tag_not_modified(stream, response, coding, edits);
     // Ranges count the bytes of the uncompressed body.
     stream->compression.is_wanted = coding != CONFIG_CODINGS && response->status != 206 &&
                                     !http_has(request, HTTP_RANGE) &&
@@ -179,8 +88,7 @@ void compress_edit_headers(const struct http_stream *stream, const struct http_m
                                            "Digest", "Repr-Digest"};
     for (size_t i = 0; i < COUNT_OF(obsolete); i++)
         header_edits_remove(edits, response, obsolete[i]);
-    edit_etag(response, stream->compression.coding, compress_config(stream)->weak_etag == CONFIG_ON,
-              edits);
+    compress_tag_body(stream, response, edits);
     header_edits_add(edits, HTTP_SET, "Content-Encoding",
                      span_of_string(config_coding_names[stream->compression.coding]));
 }

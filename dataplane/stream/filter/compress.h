@@ -24,11 +24,20 @@ static inline const struct config_compression *compress_config(const struct http
     return compress_config_of(stream->route, stream->listener);
 }
 
-// Removes the suffixes of compressed responses from the tags in the request's conditions, in place.
-// A range counts uncompressed bytes, so its If-Range and If-Match keep them and never match.
-void compress_restore_etags(struct http_stream *stream);
-
 // Makes the headers describe the body in `stream->compression.coding`. It must follow all other
 // edits.
 void compress_edit_headers(const struct http_stream *stream, const struct http_message *response,
                            struct header_edits *edits);
+
+// compress_tags.c
+
+// Turns the tags of compressed responses in the request's conditions back into the server's
+// validators, in place. A range counts uncompressed bytes, so its If-Range and If-Match keep their
+// tags and never match.
+void compress_restore_etags(struct http_stream *stream);
+// These two set the ETag of a compressed response, and of a 304.
+void compress_tag_body(const struct http_stream *stream, const struct http_message *response,
+                       struct header_edits *edits);
+void compress_tag_not_modified(const struct http_stream *stream,
+                               const struct http_message *response, enum config_coding coding,
+                               struct header_edits *edits);

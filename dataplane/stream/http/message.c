@@ -197,3 +197,15 @@ bool http_field_lists(const struct http_message *message, enum http_field_id id,
     }
     return false;
 }
+
+void http_remove_fields(struct http_message *message, uint64_t ids)
+{
+    uint16_t kept = 0;
+    for (uint32_t i = 0; i < message->field_count; i++) {
+        if (!(ids & HTTP_FIELD_BIT(message->fields[i].id)))
+            message->fields[kept++] = message->fields[i];
+    }
+    message->field_count = kept;
+    message->known &= ~ids;
+    message->repeated &= ~ids;
+}

@@ -143,6 +143,9 @@ const struct http_field *http_find(const struct http_message *message, enum http
 const struct http_field *http_find_name(const struct http_message *message, struct span name,
                                         const struct http_field *before);
 
+// Removes the known fields in `ids`, a set of HTTP_FIELD_BIT(). The bytes stay as they are.
+void http_remove_fields(struct http_message *message, uint64_t ids);
+
 // The path as it is sent on: "/" where it is empty, and "*" for the server as a whole.
 struct span http_path(const struct http_message *message);
 

@@ -3,7 +3,7 @@
 #include "dataplane/resilience/deadline.h"
 #include "dataplane/stream/upstream/attempt_log.h"
 #include "dataplane/stream/upstream/heir.h"
-#include "dataplane/stream/upstream/upstream_priv.h"
+#include "dataplane/stream/upstream/session_priv.h"
 
 static uint64_t now_of(const struct upstream *upstream)
 {
@@ -453,6 +453,14 @@ const char *upstream_state(const struct upstream *upstream)
     if (!upstream->codec)
         return "waiting";
     return upstream->established ? "asking" : "connecting";
+}
+
+uint32_t upstream_round_trip_us(const struct upstream *upstream)
+{
+    struct connection *connection = upstream->session      ? upstream->session->http2.connection
+                                    : upstream->connection ? upstream->connection->connection
+                                                           : NULL;
+    return upstream->established && connection ? connection_round_trip_us(connection) : UINT32_MAX;
 }
 
 void upstream_rebind(struct upstream *upstream, const struct http_message *request,

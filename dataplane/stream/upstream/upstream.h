@@ -148,6 +148,10 @@ static inline bool upstream_may_be_quiet(const struct upstream *upstream)
 // Returns the state as `weirctl show connections` names it.
 const char *upstream_state(const struct upstream *upstream);
 
+// Returns the round-trip time to the server of the attempt, or UINT32_MAX while there is no
+// connection. Costs a system call.
+uint32_t upstream_round_trip_us(const struct upstream *upstream);
+
 // Replaces the borrowed request and origin by copies that live longer.
 void upstream_rebind(struct upstream *upstream, const struct http_message *request,
                      struct upstream_origin *origin);

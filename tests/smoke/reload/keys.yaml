@@ -51,7 +51,7 @@ guards:
 - ^(listeners|routes)\.(authentication|require|waf|rate-limit|waiting-room|origin-check)
 - ^(listeners|routes)\.preserve-forwarding-headers
 - ^(listeners|log)\.tls\.
-- ^listeners\.(mode|group|trusted-|real-ip|strict-|allow-|other-|accept-proxy|proxy-from)
+- ^listeners\.(mode|group|trusted-|real-ip|strict-|allow|other-|accept-proxy|proxy-from)
 - ^listeners\.limits\.(max-|header-|body-|idle-)
 - *matchers
 - ^routes\.(internal|respond\.status|max-body-size|cors\.|cgi\.check-script)
@@ -66,8 +66,8 @@ guards:
 
 # Guards whose effect no reload of one data plane can show.
 unseen:
-  ^acme\.ca-file: only the control plane connects to the CA
-  ^rate-limits\.scope: a node that is alone counts the same in either scope
+  ^acme\.ca-file: only the control plane connects to the CA; control/acme_test.py shows it
+  ^rate-limits\.scope: it needs a second node; stream/rate_limit_store_test.py shows it
 
 # What a reload may do to an open connection. No other key may close it. "moves": the connection
 # gets one more response, with `Connection: close`. A status: Weir closes the connection or responds
@@ -290,7 +290,7 @@ scenes:
   "^deny:": {/listeners.backend: NAME, /routes.backend: null, /routes.respond.status: 403}
   ^routes\.internal: {paths: /alpha/*}
   ^stream\.decode-paths: {/routes.path-regex: ^/alpha/a;/}
-  ^listeners\.allow-unsafe: {/listeners.origin-check: "on"}
+  ^listeners\.allow.*-escapes: {/listeners.origin-check: "on"}
   ^listeners\.other-protocols: {/routes: null, protocol: tls, backend: NAME}
   ^listeners\.(mode|group): {address: ~/NAME.sock}
   ^listeners\.(name|backend|protocol): {/routes: null, backend: NAME}
@@ -386,6 +386,7 @@ values:
   ^vip:rate-limits\.rate: [1000000/s, 1/s]
   ^vip:rate-limits\.exempt: [10.1.0.0/24, 192.0.2.0/24]
   ^rate-limits\.unit: [packets, bytes]
+  allowed-escapes: ["%1F", "%0A"]
   ^ports\.punt\.rate$: [1000000/s, 1/s]
   syn-proxy\.threshold: [1000, 1]
   syn-proxy\.hold: [1s, 24h]

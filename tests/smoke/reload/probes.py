@@ -33,7 +33,7 @@ MORE = {  # for the keys that match
         [("GET /", {**guards.LIMITED, "X-Forwarded-For": address})
          for address in ("192.0.2.1", "192.0.2.2", "2001:db8::1", "2001:db8::2")],
     r"failure-limit": [("GET /", {"Authorization": "Bearer wrong"})] * 4,
-    r"unsafe-escapes": [("GET /alpha/%0a", {})],
+    r"-escapes": [("GET /alpha/%0a", {})],
     r"check-script": [("GET /alpha/absent.alpha", {})],
     r"^x-|seed|\.(servers|members|discover|balancer|hash-|table-size|affinity)":
         [(f"GET /alpha/{n}", {"Alpha": n}) for n in range(6)]}

@@ -14,7 +14,7 @@ import content
 import http3
 import logins
 from agent import Agent, Operation, Status, Wrong
-from mixed_origin import body, fragments, read_all, write
+from mixed_origin import body, fragments, read_all, signature, write
 from protocols import Http1
 
 HOST = "127.0.0.1"
@@ -28,7 +28,8 @@ KINDS = {"get": (8, ALL, ANY), "range": (6, CURRENT, ANY), "ranges": (2, CURRENT
          "revalidate": (2, CURRENT, ANY), "head": (1, CURRENT, ANY), "leave": (2, CURRENT, ANY),
          "anonymous": (1, CURRENT, ANY), "upload": (3, (*CURRENT, "h3"), SERVERS),
          "cut": (1, ALL, SERVERS), "websocket": (1, CURRENT, SERVERS),
-         "grpc": (1, ("h2",), ("http2",)), "reading": (1, CURRENT, ANY)}
+         "grpc": (1, ("h2",), ("http2",)), "reading": (1, CURRENT, ANY),
+         "signed": (2, CURRENT, SERVERS), "move": (1, CURRENT, SERVERS)}
 SIZES = {0: 1, 1: 1, 1500: 4, 5000: 4, 70000: 4, 300000: 5, 2500000: 0.3}
 DECODERS = {"identity": bytes, "gzip": gzip.decompress, "br": brotli.decompress}
 
@@ -41,9 +42,11 @@ def choose(rng, routes):
         kind = rng.choices(list(KINDS), [weight for weight, _, _ in KINDS.values()])[0]
         protocol, route = rng.choice(KINDS[kind][1]), rng.choice(routes)
         size = rng.choices(list(SIZES), list(SIZES.values()))[0]
-        if (route.source in KINDS[kind][2] and (route.login or kind not in ("anonymous", "reading"))
+        if (route.source in KINDS[kind][2]
+                and (route.login or kind not in ("anonymous", "reading", "move"))
+                and (kind != "signed" or not (route.login or route.esi))
                 and (protocol != "h3" or route.login in (None, "signed-url"))
-                and (size > 1 or kind not in ("range", "ranges", "cut"))):
+                and (size > 1 or kind not in ("range", "ranges", "cut", "signed"))):
             suffix = ("cut" if kind == "cut" else "txt" if kind == "upload"
                       else rng.choice(("html", "html", "txt", "bin")))
             return Request(kind, protocol, route, f"{rng.randrange(4)}-{size}.{suffix}",
@@ -205,6 +208,20 @@ class Client(contextlib.ExitStack):
         headers, route = self.headers(logs_in=False), self.request.route.name
         start = self.rng.choice((f"//{route}", f"/{route.upper()}", f"/{route};a=1"))
         await self.fetch({**headers, ":path": f"{start}/{self.request.name}"}, "401 403")
+
+    async def signed(self):
+        """The server refuses a request whose conditions, range or codings have changed."""
+        first = self.rng.choice((0, self.rng.randrange(len(self.expected))))
+        headers = self.headers(**({"range": f"bytes={first}-"} if first else {}))
+        response, data = await self.fetch({**headers, "authorization": signature(headers)},
+                                          "200 206")
+        require(data == self.expected[first if response[":status"] == "206" else 0:], "wrong bytes")
+        require("content-encoding" not in response, "a signed request got a compressed body")
+
+    async def move(self):
+        target = self.headers(logs_in=False)[":path"]
+        await self.fetch(self.agent.headers("/r0/0-0.txt", "MOVE", destination=target,
+                                            content_length=0), "401 403")
 
     async def upload(self):
         data = self.expected or b"-"

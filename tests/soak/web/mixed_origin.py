@@ -30,6 +30,13 @@ def body(name, assembled=False):
     return own.join(parts) if parts else own
 
 
+def signature(headers):
+    """Returns an Authorization that covers the headers that a cache might edit."""
+    names = "accept-encoding", "if-none-match", "if-range", "range"
+    values = "|".join(headers.get(name, "") for name in names).encode().hex()
+    return f"AWS4-HMAC-SHA256 SignedHeaders={';'.join(names)}, Signature={values}"
+
+
 async def read_all(stream):
     return b"".join([data async for data in parts_of(stream)])
 
@@ -58,6 +65,10 @@ async def respond(stream, request):
     headers = {":status": 200, "content-type": TYPES[name.partition(".")[2]], "etag": f'"{name}"',
                "accept-ranges": "bytes", "cache-control": f"public, max-age={seed // 2 % 2 * 600}"}
     is_cut, first = name.endswith(".cut"), 0
+    if (authorization := request.get("authorization", "")).startswith("AWS4") and (
+            authorization != signature(request)):
+        await stream.send_headers({":status": 403, "content-length": 0}, end=True)
+        return
     if request.get("if-none-match", "") == headers["etag"]:
         await stream.send_headers({**headers, ":status": 304}, end=True)
         return

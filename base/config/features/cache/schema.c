@@ -316,10 +316,10 @@ static const struct schema_field route_fields[] = {
      SWITCH_AT(config_route_cache, convert_conditional),
      .initial = "off",
      .help = "Whether every request that misses is sent without `If-None-Match` and "
-             "`If-Modified-Since`. `off`: only if the response is likely to be stored."},
+             "`If-Modified-Since`. `off`: only if the URL is known to be cacheable."},
     {.key = "wait-timeout",
      DURATION_AT(config_route_cache, wait_timeout_ns, MILLISECOND, 3600 * SECOND),
-     .absent = "5s if the response is likely to be stored, otherwise 100ms",
+     .absent = "5s if the response is likely to be stored, otherwise 100ms to 1s",
      .help = "How long a request waits for the response headers of another request's fetch. It "
              "then goes to the backend itself."},
     {.key = "max-object-size",

@@ -63,7 +63,9 @@ struct cache_request {
     uint32_t flags;                                                 // enum cache_request_flag
     uint32_t max_age_s, min_fresh_s, max_stale_s, stale_if_error_s; // or CACHE_UNSET
     struct cache_login login;
-    struct span original_target; // borrowed, for building the key; empty: the message's
+    // These are borrowed, for building the key. Empty: that of the message.
+    struct span original_target; // before a reroute
+    struct span original_path;   // before normalization
 };
 
 // Fills `request`, whatever the result. Returns why the request must bypass the cache, if it must.
@@ -93,6 +95,10 @@ bool cache_request_shows_credential(const struct cache_request *request);
 // key may lack and that the route does not check.
 bool cache_original_target_has_credential(const struct cache_request *request);
 
+// Returns true if the server gets a credential in a header other than Cookie and Authorization, and
+// the key lacks that header.
+bool cache_has_credential_header(const struct cache_request *request);
+
 // Returns true if Connection names a header, which the key may have but the server does not get.
 bool cache_request_hides_header(const struct http_message *request);
 
@@ -102,11 +108,11 @@ bool cache_request_hides_header(const struct http_message *request);
      HTTP_FIELD_BIT(HTTP_X_FORWARDED_PORT) | HTTP_FIELD_BIT(HTTP_X_FORWARDED_PROTO))
 
 // Writes the key: "https://", the host in lower case with its port, the target, and further parts
-// that each start with a line feed. Those hold the configured headers and cookies, forwarding
-// headers that change the URL, the user and the claims, and the route if it has `authentication` or
-// the URL alone does not select it. `backend` is the
-// name of the chosen backend, and is read only if the route has a `split`. The hash is not set.
-// Returns false if the key does not fit: CACHE_REASON_KEY_SIZE.
+// that each start with a line feed. Those hold a preserved path, the configured headers and
+// cookies, forwarding headers that change the URL, the user and the claims, and the route if it has
+// `authentication` or the URL alone does not select it. `backend` is the name of the chosen
+// backend, and is read only if the route has a `split`. The hash is not set. Returns false if the
+// key does not fit: CACHE_REASON_KEY_SIZE.
 bool cache_key_build(const struct cache_request *request, const char *backend, uint8_t *out,
                      size_t capacity, struct cache_key *key);
 
@@ -361,6 +367,9 @@ struct span cache_head_coding(struct span head);
 
 // Returns true if a stored head has `Accept-Ranges: bytes`.
 bool cache_head_accepts_ranges(struct span head);
+
+// Returns true if the response is marked `private`.
+bool cache_is_private(const struct http_message *response);
 
 // Returns false if the response has another Content-Encoding than the stored head.
 bool cache_has_same_coding(const struct http_message *response, struct span head);

@@ -187,3 +187,10 @@ bool cache_directives_name(const struct directives *directives, struct span name
     }
     return false;
 }
+
+bool cache_is_private(const struct http_message *response)
+{
+    struct directives directives;
+    cache_directives_select(response, &directives);
+    return has(&directives, DIRECTIVE_PRIVATE);
+}

@@ -292,6 +292,18 @@ static void put_original_target(struct byte_writer *out, const struct cache_requ
     put_target(out, request, &target);
 }
 
+// The URL in the key stays the normalized one, so that a purge covers all spellings. After a
+// reroute, a CGI server gets the client's whole target, whatever the key keeps of the query.
+static void put_preserved(struct byte_writer *out, const struct cache_request *request)
+{
+    struct span sent =
+        request->original_target.size > 0 ? request->original_target : request->original_path;
+    if (sent.size == 0)
+        return;
+    bytes_put(out, TEXT("\n:sent "));
+    bytes_put(out, sent);
+}
+
 bool cache_key_build_for(const struct cache_request *request, const char *backend,
                          const struct target *target, struct byte_writer *out,
                          struct cache_key *key)
@@ -315,6 +327,8 @@ bool cache_key_build_for(const struct cache_request *request, const char *backen
         bytes_put(out, TEXT(REROUTED));
         put_target(out, request, target);
     }
+    if (request->route->preserve_target == CONFIG_ON)
+        put_preserved(out, request);
     if (message->known & CACHE_FORWARDING_FIELDS)
         put_forwarding(out, request, https);
     put_parts(out, request, backend, target->changes);

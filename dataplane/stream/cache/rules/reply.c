@@ -16,7 +16,9 @@ void cache_reply_plan(const struct http_message *request, struct cache_stored st
         .etag = cache_head_value_at(stored.head, meta->etag_at),
         .modified_s = meta->modified_s,
         .size = meta->status == 200 ? size : CACHE_SIZE_UNKNOWN,
-        .strong_modified = meta->flags & CACHE_META_STRONG_MODIFIED,
+        // A weak ETag says that bodies with this date may differ, as compressed ones do.
+        .strong_modified =
+            meta->flags & CACHE_META_STRONG_MODIFIED && cache_has_strong_validator(stored),
         .is_cached = true,
     };
     struct http_selection selection = http_select(request, &representation, meta->stored_ms / 1000);

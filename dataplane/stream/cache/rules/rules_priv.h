@@ -140,9 +140,6 @@ bool cache_name_suggests_secret(struct span name);
 bool cache_name_is_credential(const struct cache_request *request, struct span name);
 // Returns true if the server gets the client's header as a credential, under any name.
 bool cache_header_is_credential(const struct cache_request *request, struct span name);
-// Returns true if the request has such a header, other than Cookie and Authorization, and the key
-// does not.
-bool cache_has_credential_header(const struct cache_request *request);
 // Returns true if Weir sends the client's address in a credential header that is not in the key.
 bool cache_adds_credential(const struct cache_request *request);
 

@@ -104,9 +104,8 @@ static bool start_encoder(struct exchange *exchange, uint64_t size)
 }
 
 // Finds a stored copy or starts an encoder, for the best coding that has memory. Returns false if
-// none has. `*size` becomes the size of a stored copy, if that is known.
-static bool prepare_body(struct exchange *exchange, const struct http_message *response,
-                         uint64_t *size)
+// none has.
+static bool prepare_body(struct exchange *exchange, const struct http_message *response)
 {
     struct http_stream *stream = &exchange->stream;
     bool may_be_stored = exchange_is_handling(exchange) && exchange->handler->use_coding &&
@@ -115,7 +114,7 @@ static bool prepare_body(struct exchange *exchange, const struct http_message *r
         response->body == HTTP_BODY_LENGTH ? response->body_size : COMPRESS_SIZE_UNKNOWN;
     for (uint32_t excluded = 0; stream->compression.coding != CONFIG_CODINGS;) {
         if ((may_be_stored &&
-             exchange->handler->use_coding(exchange, stream->compression.coding, size)) ||
+             exchange->handler->use_coding(exchange, stream->compression.coding)) ||
             !http_has_body(response) || start_encoder(exchange, input_size))
             return true;
         excluded |= 1U << stream->compression.coding;
@@ -131,19 +130,17 @@ static enum error start(struct exchange *exchange, struct http_message *response
 {
     struct http_stream *stream = &exchange->stream;
     const struct compression_counts *counts = &exchange->env->compressor->counts;
-    uint64_t size = COMPRESS_SIZE_UNKNOWN;
     bool has_body = http_has_body(response);
     if (!stream->compression.is_wanted)
         return ERROR_NONE;
-    if (!prepare_body(exchange, response, &size)) {
+    if (!prepare_body(exchange, response)) {
         stats_add(&counts->totals->skipped, 1);
         return ERROR_NONE;
     }
-    response->body_size = size == COMPRESS_SIZE_UNKNOWN ? 0 : size;
-    if (size == COMPRESS_SIZE_UNKNOWN)
-        response->body = has_body ? HTTP_BODY_CHUNKED : HTTP_BODY_NONE;
-    else
-        response->body = HTTP_BODY_LENGTH;
+    // Even a stored copy gets no length. Clients such as rclone take a compressed body with a
+    // length for an object that was uploaded compressed, and save it as it is.
+    response->body_size = 0;
+    response->body = has_body ? HTTP_BODY_CHUNKED : HTTP_BODY_NONE;
     compress_edit_headers(stream, response, edits);
     stats_add(&counts->responses[stream->compression.coding], has_body);
     return ERROR_NONE;

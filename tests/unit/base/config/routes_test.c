@@ -24,6 +24,9 @@ static void what_cannot_work_is_reported(void **state)
         {ROUTE("path-regex: ^admin"), "every path starts with `/`"},
         {ROUTE("path-regex: '/a\\?b=1'"), "does not see the query"},
         {ROUTE("path-regex: ^/%7Eme"), "this escape never matches"},
+        {CONFIG(", {address: ':81', backend: b, allowed-escapes: ['%1f', '%7F']}",
+                "{name: r, backend: b}"),
+         NULL},
         {ROUTE("methods: 'GET POST'"), "this method never matches"},
         {ROUTE("headers: [{name: 'X-A:'}]"), "this header name never matches"},
         {ROUTE("query-params: [{name: a=1}]"), "contains a separator"},
@@ -181,13 +184,17 @@ static void unknown_variables_get_a_suggestion(void **state)
         {"{zzzz}", "capture:NAME, and 1 to 9; for literal braces, write `{{zzzz}}`"},
     };
     for (size_t i = 0; i < COUNT_OF(rows); i++) {
-        char errbuf[TEMPLATE_ERRBUF_SIZE];
-        struct text_template *template;
-        assert_int_equal(template_compile(rows[i][0], TEMPLATE_HEADER, NULL, &template, errbuf),
-                         ERROR_INVALID);
-        if (!strstr(errbuf, rows[i][1]))
-            fail_msg("%s: %s", rows[i][0], errbuf);
+        char text[512];
+        (void)snprintf(text, sizeof(text), ROUTE("rewrite: {host: '%s'}"), rows[i][0]);
+        assert_reported(text, ERROR_INVALID, rows[i][1]);
     }
+}
+
+static void only_control_characters_are_allowed_escapes(void **state)
+{
+    assert_reported(
+        CONFIG(", {address: ':81', backend: b, allowed-escapes: '%2F'}", "{name: r, backend: b}"),
+        ERROR_INVALID, "not the escape of a control character");
 }
 
 static void a_cached_route_needs_its_variables_in_the_key(void **state)
@@ -197,7 +204,6 @@ static void a_cached_route_needs_its_variables_in_the_key(void **state)
         CACHED("headers: B", "rewrite: {path: '/{header:A}'}"),
         CACHED("headers: B", "rewrite: {host: '{sni}'}"),
         CACHED("query: drop", "rewrite: {path: '/{port}'}"),
-        CACHED("headers: B", "preserve-target: on"),
     };
     for (size_t i = 0; i < COUNT_OF(errors); i++)
         assert_reported(errors[i], ERROR_INVALID, "key");
@@ -234,6 +240,7 @@ int main(void)
         cmocka_unit_test(the_order_of_map_entries_is_a_difference),
         cmocka_unit_test(bad_templates_are_errors),
         cmocka_unit_test(unknown_variables_get_a_suggestion),
+        cmocka_unit_test(only_control_characters_are_allowed_escapes),
         cmocka_unit_test(a_cached_route_needs_its_variables_in_the_key),
         cmocka_unit_test(the_old_keys_mean_the_same),
     };

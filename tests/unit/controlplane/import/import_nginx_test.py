@@ -74,6 +74,8 @@ class Import(unittest.TestCase):
     def check_subrequest(self, is_safe, server="", own="", auth="", modifier="="):
         status, config, report = run(
             "map $http_user_agent $bot { ~bot 1; } map $uri $odd { volatile; /a 1; }"
+            "map $uri $need { /a 1; } map $need $outer { 1 2; } map $host $query { a $args; }"
+            "map $request_uri $first { ~^/(?<part>.)(.) $part$2$bot; }"
             f"server {{ root /srv; {server} location / {{ {own} auth_request /auth; }}"
             f"location {modifier} /auth {{ internal; {auth} proxy_pass http://127.0.0.1:9; }} }}")
         said = f"{server} {own} {auth}\n{report}"
@@ -109,6 +111,22 @@ class Import(unittest.TestCase):
         self.check_subrequest(False, auth="location /auth { return 403; }", modifier="")
         self.check_subrequest(False, auth="limit_except POST { deny all; }")
         self.check_subrequest(False, own="set $a 1;", auth="set $a 2;")
+
+    def test_a_subrequest_reads_only_maps_that_it_cannot_change(self):
+        for name in "bot", "first":
+            self.check_subrequest(True, auth=f"proxy_set_header A ${name};")
+        self.check_subrequest(True, own="set $a $need;", auth="proxy_set_header A $bot;")
+        for name in "need", "outer", "query", "odd":
+            self.check_subrequest(False, auth=f"proxy_set_header A ${name};")
+        self.check_subrequest(False, "proxy_set_header A $need;")
+        self.check_subrequest(False, auth="set $a $need; proxy_set_header A $a;")
+
+    def test_a_caching_location_keeps_its_target(self):
+        status, config, report = run("proxy_cache_path /tmp/c keys_zone=c:1m;" + location(
+            "proxy_cache c; proxy_pass http://127.0.0.1:9;"))
+        self.assertEqual(0, status, report)
+        self.assertEqual([True], [route.get("preserve-target") for route in config["routes"]
+                                  if "cache" in route])
 
     def test_a_variable_from_another_location_denies(self):
         for first, second, expected in (("rewrite ^ /b last;", "", NOT_SUPPORTED),
