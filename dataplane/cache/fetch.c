@@ -22,6 +22,7 @@ static void start(struct cache_shard *shard, struct cache_fetch *fetch, const st
     CHECK(!fetch->shard);
     *fetch = (struct cache_fetch){
         .waiter.ready = fetch->waiter.ready,
+        .is_conditional = fetch->is_conditional,
         .key = *key,
         .shard = shard,
         .purges_known = purge_known_at_start(shard->store),
@@ -31,12 +32,13 @@ static void start(struct cache_shard *shard, struct cache_fetch *fetch, const st
 }
 
 static struct cache_fetch *find_claim(struct cache_shard *shard, const struct cache_key *key,
-                                      struct span group)
+                                      struct span group, bool is_conditional)
 {
     struct cache_link *list = &shard->claims[fetch_bucket(key)];
     for (struct cache_link *link = list->next; link != list; link = link->next) {
         struct cache_fetch *fetch = fetch_of(link);
-        if (has_key(fetch, key) && span_equal(fetch->group, group) && !fetch->invalidated)
+        if (has_key(fetch, key) && span_equal(fetch->group, group) && !fetch->invalidated &&
+            (is_conditional || !fetch->is_conditional))
             return fetch;
     }
     return NULL;
@@ -51,7 +53,7 @@ enum cache_claim cache_fetch_claim(struct cache_thread *thread, struct cache_fet
     bool other_variants;
     CHECK(!waiter || !waiter->thread);
     shard_lock(shard);
-    struct cache_fetch *holder = find_claim(shard, &query->key, group);
+    struct cache_fetch *holder = find_claim(shard, &query->key, group, fetch->is_conditional);
     if (index_lookup(shard, query, &other_variants) != seen) {
         claim = CACHE_CLAIM_CHANGED;
     } else if (holder) {

@@ -272,7 +272,8 @@ void cache_reader_close(struct cache_thread *thread, struct cache_reader *reader
 // Zero it, and set `waiter.ready`.
 struct cache_fetch {
     struct cache_waiter waiter; // first; armed by cache_fill_append()
-    bool over_budget; // read-only: at cache_fill_begin(), other large bodies left it no room
+    bool over_budget;    // read-only: at cache_fill_begin(), other large bodies left it no room
+    bool is_conditional; // by the caller: it may end in a 304, so only its like wait for its claim
     _Atomic bool was_awaited; // read-only: another request has waited for the claim
     // The rest is private.
     uint32_t short_wait_ms;

@@ -34,7 +34,7 @@ static void fetch_once_for_many(const char *url)
     const char *sent[9];
     uint32_t clients = 2 + (uint32_t)random_below(&dice, 7);
     for (uint32_t i = 1; i <= clients; i++) {
-        sent[i] = PICK(conditions);
+        sent[i] = i > 1 && sent[1][0] ? conditions[1 + random_below(&dice, 2)] : PICK(conditions);
         STEP("%u> GET %s%s", i, url, sent[i]);
         if (i == 1)
             STEP("a< GET *%s", sent[i]);
@@ -45,6 +45,8 @@ static void fetch_once_for_many(const char *url)
     if (sent[1] == conditions[2]) { // only this response shows that the URL is cacheable
         STEP("a> 304\nETag: \"1\"\n%s", PICK(lifetimes));
         STEP("a< GET *\n!If-*");
+        STEP("waiting %u", clients - 2);
+        rig_outlast_ms(&rig, 4800); // with the first wait, that is more than `wait-timeout`
         STEP("waiting %u", clients - 2);
     }
     STEP("a> 200\nETag: \"1\"\n%s\n\nbody", PICK(lifetimes));
@@ -135,11 +137,45 @@ static void a_private_or_personal_error_ends_the_waiting(void **unused)
     }
 }
 
+static void early_errors_of_a_live_segment_leave_it_shielded(void **unused)
+{
+    static const char *const errors[] = {"404\nCache-Control: private, no-store",
+                                         "404\nCache-Control: no-cache\nETag: \"e\""};
+    for (size_t i = 0; i < COUNT_OF(errors); i++) {
+        open_after_pages_in_own_directories("cache: on", "");
+        for (uint32_t player = 0; player < 5; player++)
+            fetch("/live/7.ts", errors[i]);
+        STEP("1> GET /live/7.ts");
+        STEP("a< GET *");
+        STEP("2> GET /live/7.ts");
+        STEP("waiting 1");
+        STEP("a> 200\nCache-Control: max-age=60\n\nbody");
+        STEP("2< 200\n\nbody");
+        trace_close();
+    }
+}
+
+static void a_plain_request_does_not_wait_for_a_304(void **unused)
+{
+    open_after_pages_in_own_directories("cache: on", "");
+    STEP("1> GET /new%s", conditions[2]);
+    STEP("a< GET /new%s", conditions[2]);
+    STEP("2> GET /new");
+    STEP("b< GET /new");
+    STEP("3> GET /new");
+    STEP("waiting 1");
+    STEP("b> 200\nCache-Control: max-age=60\n\nbody");
+    STEP("3< 200\n\nbody");
+    trace_close();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(after_one_response_each_similar_url_is_fetched_once),
         cmocka_unit_test(a_new_directory_is_shielded_despite_redirects_and_errors),
+        cmocka_unit_test(early_errors_of_a_live_segment_leave_it_shielded),
+        cmocka_unit_test(a_plain_request_does_not_wait_for_a_304),
         cmocka_unit_test(a_private_or_personal_error_ends_the_waiting),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

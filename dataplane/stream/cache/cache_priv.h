@@ -305,6 +305,7 @@ enum fetch_outcome {
     FETCH_OUTCOME_UNSHARED = 2 << 16, // the same, because of the request
     FETCH_OUTCOME_STATUS = 3 << 16,   // the server responded with this 5xx status
     FETCH_OUTCOME_REFUSAL = 4 << 16,  // the fetch failed with this enum refusal
+    FETCH_OUTCOME_PROVEN = 5 << 16,   // a 304 has shown that the URL is cacheable
 };
 
 #define FETCH_OUTCOME_VALUE 0xffffU

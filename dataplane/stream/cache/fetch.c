@@ -469,6 +469,7 @@ static struct fetch *create(struct cache_client *client, const struct fetch_plan
     fetch->fills_gap = plan->forward.range == CACHE_RANGE_GAP;
     fetch->validates = plan->forward.stored.meta && !fetch->fills_gap;
     fetch->has_conditionals = !plan->forward.stored.meta && plan->forward.client_conditionals;
+    fetch->store.is_conditional = fetch->has_conditionals && keeps_conditions(&client->request);
     fetch->withholds = cache_forward_withholds(&client->request, &plan->forward);
     fetch->has_variants = plan->other_variants || plan->variant.size > 0;
     bool marked = plan->seen && cache_object_is(plan->seen, CACHE_OBJECT_MARKER);

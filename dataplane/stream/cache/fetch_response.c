@@ -116,10 +116,11 @@ static enum error pass(struct fetch *fetch, const struct http_message *response,
     return error;
 }
 
-static bool expects_store(const struct fetch *fetch)
+// No configured lifetime applies to a private response.
+static bool expects_store(const struct fetch *fetch, const struct cache_exchange *facts)
 {
     const struct forecast_subject subject = subject_of(&fetch->key, &fetch->request);
-    return gets_configured_lifetime(&fetch->request) ||
+    return (gets_configured_lifetime(&fetch->request) && !cache_is_private(facts->response)) ||
            forecast_get(&fetch->worker->cache->forecasts, &subject).is_likely;
 }
 
@@ -136,7 +137,7 @@ static bool remember(struct fetch *fetch, const struct cache_exchange *facts,
     fetch->outcome = general ? FETCH_OUTCOME_PASSED : FETCH_OUTCOME_UNSHARED;
     // The marker of such an error does not end the waiting for a URL that is likely cacheable.
     if (is_transient_error(response->status)
-            ? cache_is_private(response) || (!general && !expects_store(fetch))
+            ? (!general || cache_is_private(response)) && !expects_store(fetch, facts)
             : !general)
         cache_memo_add(&cache->unshared, unshared_hash(&fetch->key, &fetch->request),
                        facts->response_ms + UNSHARED_MS);
@@ -203,7 +204,9 @@ static bool learn(struct fetch *fetch, const struct cache_exchange *facts, enum 
 // the whole response for all.
 static enum error pass_not_modified(struct fetch *fetch, const struct cache_exchange *facts)
 {
-    if (!learn(fetch, facts, cache_entry_judge_unmodified(&fetch->worker->entry, facts)))
+    if (learn(fetch, facts, cache_entry_judge_unmodified(&fetch->worker->entry, facts)))
+        fetch->outcome = FETCH_OUTCOME_PROVEN;
+    else
         (void)remember(fetch, facts, CACHE_REASON_STATUS);
     return pass(fetch, facts->response, CACHE_REASON_STATUS);
 }

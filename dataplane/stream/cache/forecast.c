@@ -99,14 +99,17 @@ void forecast_learn(struct forecast_table *table, const struct forecast_subject 
     // Routine responses get no entries of their own, which would evict the exceptions.
     const bool is_routine = !lesson.is_slow && !lesson.is_unstored &&
                             (is_guess || verdict_of(table, subject) == weight);
-    // A player that is ahead of a live stream gets a quick 404 for each new segment.
-    const uint32_t end = is_guess                                               ? FORECAST_PATH
-                         : lesson.evidence == EVIDENCE_ERROR && !lesson.is_slow ? FORECAST_DIRECTORY
-                                                                                : FORECAST_SCOPES;
+    // Players that are ahead of a live stream get quick 404s for each new segment. Those make a
+    // path suspect, but never end the waiting.
+    const bool is_quick_error = lesson.evidence == EVIDENCE_ERROR && !lesson.is_slow;
+    const uint32_t end = is_guess         ? FORECAST_PATH
+                         : is_quick_error ? FORECAST_DIRECTORY
+                                          : FORECAST_SCOPES;
     for (uint32_t scope = 0; scope < end; scope++) {
         uint64_t hash = subject->hashes[scope];
         int before = score_of(table, subject, scope);
-        int score = MAX(scores[scope].min, MIN(before + weight, scores[scope].max));
+        int min = is_quick_error ? MIN(before, -1) : scores[scope].min;
+        int score = MAX(min, MIN(before + weight, scores[scope].max));
         if (score != before && (before != 0 || !is_routine || scope >= FORECAST_DIRECTORY))
             atomic_store_explicit(&table->slots[scope][hash % FORECAST_SLOTS],
                                   tag_of(hash) | ((uint32_t)score & SCORE_MASK),

@@ -154,6 +154,8 @@ static void fetch_ended(struct cache_waiter *waiter)
     } else if (outcome == FETCH_OUTCOME_STATUS) {
         client->saw_error = true;
         client->error_status = client->status.fwd_status = value;
+    } else if (outcome == FETCH_OUTCOME_PROVEN) { // the fetch for all begins only now
+        client->waited_since_ns = http_stream_now_ns(&exchange_of(client)->stream);
     }
     client->alone = client->waits >= WAITS_MAX || outcome == FETCH_OUTCOME_PASSED ||
                     outcome == FETCH_OUTCOME_STATUS;
@@ -291,6 +293,8 @@ static bool fetch_or_wait(struct cache_client *client, const struct lookup *look
     bool expects_pass =
         is_marked || cache_memo_has(&worker->cache->unshared,
                                     unshared_hash(&lookup->query.key, &client->request), now_ms);
+    if (meta && expects_store && is_transient_error(meta->status))
+        meta = NULL; // the next response may be the page, whatever the error's directives say
     struct fetch_plan plan = {
         .kind = FETCH_FOREGROUND,
         .query = &lookup->query,

@@ -125,4 +125,11 @@ void invalidate_for_response(struct exchange *exchange, const struct http_messag
     if (self.direct.method == HTTP_METHOD_OTHER &&
         (response->status == 201 || response->status == 204))
         invalidate_url(&self, &self.direct, "destination");
+    // The query of a write to an object store has a signature, or the ID of an upload.
+    if (self.direct.query.at > 0 &&
+        (self.direct.method == HTTP_PUT || self.direct.method == HTTP_DELETE ||
+         http_signs_headers(&self.direct))) {
+        self.direct.query.at = self.direct.query.size = 0;
+        invalidate_url(&self, NULL, NULL);
+    }
 }

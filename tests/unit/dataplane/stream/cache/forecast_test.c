@@ -49,7 +49,7 @@ static const struct history {
     {{NEWS, {1, "h/report/a", SLOW}}, "h/news/new/story/", {.is_likely = true}},
     {{{1, "h/a.ts", STATED}, {9, "h/#.ts", FAILED}}, "h/8.ts",
      {.is_likely = true, .is_suspect = true}},
-    {{NEWS, {3, "h/result", FAILED}}, "h/result", {.is_suspect = true}},
+    {{NEWS, {3, "h/result", FAILED}}, "h/result", {.is_likely = true, .is_suspect = true}},
     // Slow ones end it.
     {{NEWS, {1, "h/poll/#/", SLOW}}, "h/poll/new/", {0}},
     {{NEWS, {2, "h/poll/#/wait", SLOW}}, "h/poll/new/wait", {0}},
