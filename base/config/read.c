@@ -291,6 +291,17 @@ static bool defines_anchor(const struct tree_node *node)
     return defines;
 }
 
+// Writes a path such as `routes[].error-pages[]`. One record may occur at several paths.
+// NOLINTNEXTLINE(misc-no-recursion): the schema's depth bounds it
+static void format_path(const struct read_step *step, char *out, size_t size)
+{
+    if (step->outer)
+        format_path(step->outer, out, size);
+    size_t used = strlen(out);
+    snprintf(out + used, size - used, "%s%s%s", used ? "." : "", step->field->key,
+             step->field->list ? "[]" : "");
+}
+
 // The field of a key, or NULL after saying which key may be meant.
 static const struct schema_field *
 find_field(struct reader *reader, const struct schema_record *record, const struct tree_node *entry)
@@ -313,7 +324,10 @@ find_field(struct reader *reader, const struct schema_record *record, const stru
                      "start with `x-`");
         return NULL;
     }
-    const char *path = record->path[0] ? record->path : "the file";
+    char steps[256] = "";
+    if (reader->step)
+        format_path(reader->step, steps, sizeof(steps));
+    const char *path = steps[0] ? steps : record->path[0] ? record->path : "the file";
     const char *equivalent = foreign_key_equivalent(record->path, key->text);
     if (equivalent) {
         problems_add(reader->problems, key->line, key->column, key->text,
@@ -462,6 +476,8 @@ static void read_record(struct reader *reader, const struct schema_record *recor
     for (uint16_t i = 0; i < record->field_count; i++) {
         const struct schema_field *field = &record->fields[i];
         void *at = field_at(field, base);
+        const struct read_step step = {field, reader->step};
+        reader->step = &step;
         if (!seen[i] && i == 0 && record->named_by_address)
             name_by_address(reader, record, node, base);
         else if (!seen[i])
@@ -476,6 +492,7 @@ static void read_record(struct reader *reader, const struct schema_record *recor
         } else if (field->record == &schema_node) {
             places_add(&reader->places, reader->config->node.name, false, true, seen[i]);
         }
+        reader->step = step.outer;
     }
     for (struct external_secret *it = reader->config->origins->secrets;
          record == &schema_health && it != earlier; it = it->next)

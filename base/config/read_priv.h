@@ -16,6 +16,12 @@ struct reference {
     struct reference *next;
 };
 
+// A key whose value is being read, and the keys around it.
+struct read_step {
+    const struct schema_field *field;
+    const struct read_step *outer;
+};
+
 struct reader {
     const char *node;    // whose configuration it is; NULL: not said
     struct arena *model; // what the configuration keeps
@@ -28,6 +34,7 @@ struct reader {
     const json_t *health_secrets;      // borrowed, or NULL
     bool is_limited;                   // see config_secret_reader
     bool has_unread_secrets;
+    const struct read_step *step; // the innermost, or NULL
     struct places places;
     struct reference *references; // the one read last is first
     struct map_summary *maps;     // sorted by name; set by validate_maps()

@@ -15,6 +15,7 @@
 
 #include "base/containers/timer.h"
 #include "base/transport/buffer.h"
+#include "base/transport/fault.h"
 #include "base/wire/ip.h"
 
 struct connection;
@@ -28,15 +29,6 @@ struct connection;
 // FIN does not say whether a peer has gone or still reads. A peer that only closes its sending side
 // does so right after its last bytes. A FIN that comes this much later means that it has given up.
 #define CONNECTION_HALF_CLOSE_NS 200000000ULL
-
-enum connection_fault {
-    CONNECTION_REFUSED,     // nobody listens there, or takes more
-    CONNECTION_UNREACHABLE, // no way there, or no answer from below
-    CONNECTION_RESET,       // the peer broke it off, or closed while we sent
-    CONNECTION_BROKEN,      // what came is not what the layer between expects (TLS)
-    CONNECTION_NO_PORTS,    // ours: no local port is free for this destination
-    CONNECTION_NO_RESOURCES // ours: descriptors, memory
-};
 
 struct connection_user {
     // One that was opened, or is encrypted, stands.

@@ -75,29 +75,6 @@ void socket_wait(struct socket_connection *self)
     self->transport->waiting = self;
 }
 
-static enum connection_fault fault_of(int32_t result)
-{
-    switch (-result) {
-    case ECONNREFUSED:
-    case EAGAIN: // of a Unix socket: too many wait there already
-        return CONNECTION_REFUSED;
-    case EHOSTUNREACH:
-    case ENETUNREACH:
-    case ETIMEDOUT:
-    case ENOENT: // a Unix socket's path
-        return CONNECTION_UNREACHABLE;
-    case EMFILE:
-    case ENFILE:
-    case ENOBUFS:
-    case ENOMEM:
-        return CONNECTION_NO_RESOURCES;
-    case EADDRNOTAVAIL:
-        return CONNECTION_NO_PORTS;
-    default:
-        return CONNECTION_RESET;
-    }
-}
-
 void socket_fail(struct socket_connection *self, int32_t result)
 {
     if (self->stage == STAGE_LINGERING) {
@@ -105,7 +82,8 @@ void socket_fail(struct socket_connection *self, int32_t result)
     } else if (self->stage < STAGE_FAILED) {
         self->stage = STAGE_FAILED;
         self->transport->counters.failed++;
-        self->base.user->failed(&self->base, fault_of(result));
+        self->error = (uint16_t)-result;
+        self->base.user->failed(&self->base, connection_fault_of(-result));
     }
 }
 
@@ -219,8 +197,10 @@ static bool fall_back(struct socket_connection *self, int32_t *result)
         return false;
     }
     fallback->first_result = *result;
-    close(self->fd);
+    if (self->fd >= 0)
+        close(self->fd);
     self->fd = fd;
+    self->error = 0;
     if (fallback->keepalive_ns)
         transport_keep_alive(&self->base, fallback->keepalive_ns);
     ring_connect(self->transport->ring, fd, &address->socket.any, address->size, &self->ending);
@@ -230,6 +210,8 @@ static bool fall_back(struct socket_connection *self, int32_t *result)
 static void ended(struct ring_operation *operation, int32_t result, uint32_t flags)
 {
     struct socket_connection *self = SOCKET_FROM(operation, ending);
+    if (self->stage == STAGE_CONNECTING && self->fd < 0) // socket() has failed
+        result = -self->error;
     if (self->fallback && fall_back(self, &result))
         return;
     self->ends = false;
@@ -394,17 +376,22 @@ struct connection *socket_connection_create(struct transport *transport, int fd)
     return &self->base;
 }
 
+// If socket() fails for another cause than a shortage, such as a host without IPv6, the connect
+// fails with that error.
 static struct connection *open_socket(struct transport *transport, sa_family_t family)
 {
-    int fd = create_socket(family);
-    struct connection *connection = fd < 0 ? NULL : socket_connection_create(transport, fd);
+    const int fd = create_socket(family), error = fd < 0 ? errno : 0;
+    const bool is_short = fd < 0 && connection_fault_is_local(connection_fault_of(error));
+    struct connection *connection = is_short ? NULL : socket_connection_create(transport, fd);
     if (!connection) {
         transport->counters.refused++;
         if (fd >= 0)
             close(fd);
+        errno = is_short ? error : ENOMEM;
         return NULL;
     }
     socket_of(connection)->stage = STAGE_CONNECTING;
+    socket_of(connection)->error = (uint16_t)error;
     return connection;
 }
 

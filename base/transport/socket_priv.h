@@ -53,6 +53,7 @@ struct socket_connection {
     bool peer_finished;
     bool watches, was_watched; // `watching` is the kernel's; it has been
     uint8_t in_flight;         // pieces of `queue`, its first
+    uint16_t error;            // the errno with which it has failed, or 0
     uint32_t in_flight_bytes;  //
     int32_t fault;             // of receiving, told when the inbox is empty
     uint32_t taken;            // by the peer, when somebody asked

@@ -155,6 +155,20 @@ static void fail(struct tls_connection *self, enum connection_fault fault)
         self->base.user->failed(&self->base, fault);
 }
 
+static void fail_for(struct tls_connection *self, const char *reason)
+{
+    self->reason = reason;
+    fail(self, CONNECTION_BROKEN);
+}
+
+static const char *openssl_reason(const struct tls_connection *self)
+{
+    long verified = self->stands ? X509_V_OK : SSL_get_verify_result(self->ssl);
+    const char *reason = verified == X509_V_OK ? ERR_reason_error_string(ERR_peek_last_error())
+                                               : X509_verify_cert_error_string(verified);
+    return reason ? reason : "connection closed";
+}
+
 // The connection below is read only when all that it has delivered is consumed.
 static void update_receiving(struct tls_connection *self)
 {
@@ -271,7 +285,7 @@ static uint32_t read_records(struct tls_connection *self, uint8_t *memory, uint3
         else if (error == SSL_ERROR_WANT_WRITE)
             retry_when_writable(self);
         else if (error != SSL_ERROR_WANT_READ)
-            fail(self, CONNECTION_BROKEN);
+            fail_for(self, openssl_reason(self)); // TLS 1.3 refuses a client's certificate only now
     }
     return filled;
 }
@@ -317,25 +331,19 @@ static void deliver(struct tls_connection *self)
     }
 }
 
-// Anybody can make a client handshake fail, so those are logged at the debug level only.
-static void note_handshake_failure(struct tls_connection *self)
+static void log_handshake_failure(struct tls_connection *self, const char *reason)
 {
-    const SSL *ssl = self->ssl;
-    static struct log_limit servers = LOG_LIMIT(1, 10 * NANOSECONDS_PER_SECOND);
-    static struct log_limit clients = LOG_LIMIT(10, NANOSECONDS_PER_SECOND);
-    long verified = SSL_get_verify_result(ssl);
-    const char *host = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
-    const char *why = verified == X509_V_OK ? ERR_reason_error_string(ERR_peek_last_error())
-                                            : X509_verify_cert_error_string(verified);
-    why = why ? why : "connection closed";
-    host = host ? host : "none";
-    self->handshake_fault = why;
-    if (SSL_is_server(ssl))
-        log_limited(&clients, LOG_DEBUG, "TLS handshake with a client failed",
-                    LOG_STRING("host", host), LOG_STRING("why", why));
-    else if (!self->user_logs)
-        log_limited(&servers, LOG_WARNING, "TLS handshake with a server failed",
-                    LOG_STRING("host", host), LOG_STRING("why", why));
+    static struct log_limit limit = LOG_LIMIT(1, 10 * NANOSECONDS_PER_SECOND);
+    const char *host = SSL_get_servername(self->ssl, TLSEXT_NAMETYPE_host_name);
+    if (SSL_is_server(self->ssl)) {
+        const struct transport_address peer = transport_peer_address(self->below);
+        uint16_t port;
+        const struct ip_address client = transport_address_ip(&peer, &port);
+        tls_log_client_failure(&client, host, reason);
+    } else if (!self->user_logs) {
+        log_limited(&limit, LOG_WARNING, "TLS handshake with a server failed",
+                    LOG_STRING("host", host ? host : "none"), LOG_STRING("why", reason));
+    }
 }
 
 // An HTTP method starts with a capital letter. No TLS record does.
@@ -351,7 +359,7 @@ static bool reject_plaintext(struct tls_connection *self)
     bio_write(SSL_get_rbio(self->ssl), reply, (int)strlen(reply));
     send_written(self);
     self->rejected = true;
-    fail(self, CONNECTION_BROKEN);
+    fail_for(self, "plain HTTP on a TLS port");
     return true;
 }
 
@@ -367,14 +375,15 @@ static bool shake_hands(struct tls_connection *self)
     if (done != 1) {
         if (error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE)
             return false;
-        note_handshake_failure(self);
+        const char *reason = openssl_reason(self);
+        log_handshake_failure(self, reason);
         self->rejected = SSL_is_server(self->ssl) && self->below->queued_pieces > 0;
-        fail(self, CONNECTION_BROKEN);
+        fail_for(self, reason);
         return false;
     }
     if (tls_acme_is_validation(self->ssl)) { // TLS-ALPN-01 carries no data
         self->rejected = true;
-        fail(self, CONNECTION_BROKEN);
+        fail_for(self, "an ACME validation, which ends here");
         return false;
     }
     self->stands = true;
@@ -529,6 +538,7 @@ static void below_failed(struct connection *below, enum connection_fault fault)
 
 static void below_expired(struct connection *below)
 {
+    ((struct tls_connection *)below->context)->reason = "timed out";
     below_failed(below, CONNECTION_UNREACHABLE);
 }
 

@@ -123,9 +123,9 @@ void tls_offer_http2(struct connection *connection, bool or_http1);
 // A failed handshake of this tls_connect() is not logged: its user knows the server's name.
 void tls_leave_logging_to_user(struct connection *connection);
 
-// During `failed`: returns why the handshake did not complete, in static storage. NULL if it did,
-// or if the connection is not encrypted.
-const char *tls_handshake_fault(const struct connection *connection);
+// Logs why the handshake of a client has failed. `host` may be NULL, and `reason` is static. Each
+// reason has its own rate limit, so that scanners do not hide an expired certificate.
+void tls_log_client_failure(const struct ip_address *client, const char *host, const char *reason);
 
 // Returns true if the listener of `context` would admit the client of a complete handshake, with
 // its version, its cipher and its certificate. It may verify that certificate again.

@@ -4,6 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/hash/siphash.h"
+#include "base/log.h"
+#include "base/os/clock.h"
 #include "base/transport/tls_connection_priv.h"
 
 #define SUBJECT_SIZE 4096U
@@ -24,8 +27,21 @@ struct handshake {
     uint64_t *verified_scope; // the result of scope_of() for which the chain was last verified
 };
 
-// Applies what OpenSSL applies in a handshake of its own.
-static bool is_trusted(const struct tls_context *context, X509 *leaf, STACK_OF(X509) * chain)
+void tls_log_client_failure(const struct ip_address *client, const char *host, const char *reason)
+{
+    static struct log_limit limits[] = {[0 ... 31] = LOG_LIMIT(1, 60 * NANOSECONDS_PER_SECOND)};
+    static struct log_limit debugging = LOG_LIMIT(10, NANOSECONDS_PER_SECOND);
+    char address[IP_TEXT_SIZE];
+    log_limited(log_enabled(LOG_DEBUG) ? &debugging
+                                       : &limits[siphash_text(0, reason) % COUNT_OF(limits)],
+                LOG_INFO, "TLS handshake with a client failed",
+                LOG_STRING("client", ip_format(client, address)),
+                LOG_STRING("host", host ? host : "none"), LOG_STRING("why", reason));
+}
+
+// Applies what OpenSSL applies in a handshake of its own. Returns NULL, or why it refuses the
+// chain.
+static const char *verify(const struct tls_context *context, X509 *leaf, STACK_OF(X509) * chain)
 {
     X509_STORE_CTX *check = X509_STORE_CTX_new();
     bool good = check && X509_STORE_CTX_init(check, context->trust->store, leaf, chain) == 1 &&
@@ -35,16 +51,19 @@ static bool is_trusted(const struct tls_context *context, X509 *leaf, STACK_OF(X
                                          SSL_CTX_get_security_level(context->ctx));
     if (good && SSL_CTX_get_verify_depth(context->ctx) > 0)
         X509_STORE_CTX_set_depth(check, SSL_CTX_get_verify_depth(context->ctx));
-    good = good && X509_verify_cert(check) == 1;
+    const char *reason = good ? NULL : "out of memory";
+    if (good && X509_verify_cert(check) != 1)
+        reason = X509_verify_cert_error_string(X509_STORE_CTX_get_error(check));
     X509_STORE_CTX_free(check);
     ERR_clear_error();
-    return good;
+    return reason;
 }
 
 struct tls_client *tls_verify_client(const struct tls_context *context, const struct span *chain,
-                                     uint32_t count)
+                                     uint32_t count, const char **reason)
 {
     CHECK(context->trust && count > 0);
+    *reason = "unreadable certificate";
     struct tls_client *client = calloc(1, sizeof(*client));
     if (!client)
         return NULL;
@@ -55,7 +74,9 @@ struct tls_client *tls_verify_client(const struct tls_context *context, const st
         X509 *link = d2i_X509(NULL, &der, (long)chain[i].size);
         good = link && sk_X509_push(client->chain, link) > 0;
     }
-    if (good && is_trusted(context, sk_X509_value(client->chain, 0), client->chain)) {
+    if (good)
+        *reason = verify(context, sk_X509_value(client->chain, 0), client->chain);
+    if (!*reason) {
         char text[SUBJECT_SIZE] = "";
         tls_format_subject(sk_X509_value(client->chain, 0), text, sizeof(text));
         client->subject = strdup(text);
@@ -117,7 +138,7 @@ static bool trusts_no_less(const struct tls_context *context, const struct tls_c
     return true;
 }
 
-// Returns a digest of all that is_trusted() depends on.
+// Returns a digest of all that verify() depends on.
 static uint64_t scope_of(const struct tls_context *context)
 {
     uint64_t scope;
@@ -142,7 +163,7 @@ static bool admits(const struct tls_context *context, struct handshake handshake
         return false;
     if (*handshake.verified_scope != scope_of(context) &&
         !trusts_no_less(context, handshake.context) &&
-        !is_trusted(context, handshake.leaf, handshake.chain))
+        verify(context, handshake.leaf, handshake.chain))
         return false;
     *handshake.verified_scope = scope_of(context);
     return true;

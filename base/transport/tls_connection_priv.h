@@ -30,7 +30,7 @@ struct tls_connection {
     bool wants_write;            // a handshake or a read stopped because it could not write
     bool rejected;               // the handshake failed, and the peer is still being told why
     const char *plaintext_reply; // NULL: none, or the first bytes were not plain text
-    const char *handshake_fault; // static; NULL: none
+    const char *reason;          // static: why TLS has failed; NULL: it has not
     bool user_logs;              // a failed handshake
     bool closed; // by its user, who is called no more: what was given is still written
 };

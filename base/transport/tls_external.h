@@ -39,9 +39,9 @@ size_t tls_sign(const struct tls_context *context, uint32_t index, const char *d
 struct tls_client;
 
 // Verifies a client's chain, which is in DER and starts with the leaf. Returns NULL if the listener
-// does not accept it.
+// does not accept it. `*reason` is then static text, or NULL for a lack of memory.
 struct tls_client *tls_verify_client(const struct tls_context *context, const struct span *chain,
-                                     uint32_t count);
+                                     uint32_t count, const char **reason);
 // Returns the subject (RFC 4514), which the client owns, or NULL for NULL.
 const char *tls_client_name(const struct tls_client *client);
 void tls_client_destroy(struct tls_client *client); // NULL is allowed

@@ -3,16 +3,6 @@
 
 #include "base/transport/tls_connection_priv.h"
 
-const char *tls_handshake_fault(const struct connection *connection)
-{
-    if (connection->ops != &tls_ops)
-        return NULL;
-    const struct tls_connection *self = (const struct tls_connection *)connection;
-    if (self->stands)
-        return NULL;
-    return self->handshake_fault ? self->handshake_fault : "connection closed";
-}
-
 bool tls_has_client_certificate(const struct connection *connection)
 {
     return connection->ops == &tls_ops &&

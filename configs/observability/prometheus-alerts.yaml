@@ -16,21 +16,21 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The data plane of {{ $labels.instance }} is not running."
-          description: See journalctl -u weir-dataplane.
+          description: Run `weirctl cluster`, and see journalctl -u weir-dataplane.
       - alert: WeirUpdateRefused
         expr: weir_config_update_refused > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} refuses a revision or its discovered servers."
-          description: weirctl config history has the reason.
+          description: Run `weirctl config history`.
       - alert: WeirReloadFailed
         expr: weir_config_last_reload_failed > 0 unless weir_config_update_refused > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "The last reload of {{ $labels.instance }} failed, so a restart may fail too."
-          description: weirctl reload has the reason.
+          description: Run `weirctl show status`.
       - alert: WeirDataPlaneWarning
         expr: >-
           weir_monitor_lost + weir_health_checker_missing + weir_discovery_inactive
@@ -39,7 +39,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A part of the configuration of {{ $labels.instance }} has no effect."
-          description: weirctl show status has the reason.
+          description: Run `weirctl show status`.
       - alert: WeirCertificateExpiresSoon
         expr: >-
           weir_certificate_expiry_timestamp_seconds - time() < 1209600 unless
@@ -48,7 +48,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Certificate {{ $labels.certificate }} is overdue for renewal."
-          description: Renew it, then run weirctl reload.
+          description: Run `weirctl show certificates`. Renew it, then reload.
       - alert: WeirCertificateExpires
         expr: >-
           weir_certificate_expiry_timestamp_seconds - time() < 172800 unless
@@ -58,46 +58,111 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Certificate {{ $labels.certificate }} is about to expire, or has expired."
-          description: Renew it, then run weirctl reload.
+          description: Run `weirctl show certificates`. Renew it, then reload.
       - alert: WeirAcmeFailing
         expr: weir_acme_failing == 1 or weir_acme_refused == 1
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot obtain or apply an ACME certificate."
-          description: weirctl acme list has the reason.
+          description: Run `weirctl acme list`.
       - alert: WeirServerDown
-        expr: weir_health_server_up == 0
+        expr: weir_server_state{state="down"} > 0 or weir_member_state{state="down"} > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Server {{ $labels.address }} fails its health checks."
-          description: weirctl show health has the reason.
+          summary: "Server {{ $labels.server }}{{ $labels.member }} is down."
+          description: Run `weirctl show health`.
+      - alert: WeirNameUnresolved
+        expr: weir_unresolved_names > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot resolve the name of a server."
+          description: Its last addresses stay in use. Run `weirctl show status`.
+      - alert: WeirDiscoveryStale
+        expr: weir_discovery_stale_sources + weir_discovery_alarmed_sources > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Discovery keeps an old list of servers."
+          description: Run `weirctl show discovery`.
   - name: weir-stream
     rules:
+      # A route or a listener is judged from twenty requests in five minutes on.
       - alert: WeirHighErrorRate
         expr: |
-          sum without (code) (rate(weir_listener_requests_total{code="5xx"}[5m]))
-          / sum without (code) (rate(weir_listener_requests_total[5m])) > 0.05
+          (sum without (code) (increase(weir_route_requests_total{code="5xx"}[5m]))
+            / sum without (code) (increase(weir_route_requests_total[5m])) > 0.05
+            and sum without (code) (increase(weir_route_requests_total[5m])) > 19.5)
+          or (sum without (code) (increase(weir_listener_requests_total{code="5xx"}[5m]))
+            / sum without (code) (increase(weir_listener_requests_total[5m])) > 0.05
+            and sum without (code) (increase(weir_listener_requests_total[5m])) > 19.5)
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "Over 5 % of the responses of listener {{ $labels.listener }} are 5xx."
-          description: See weirctl show backends, and the access log.
+          summary: "Over 5 % of the responses of {{ $labels.route }}{{ $labels.listener }} are 5xx."
+          description: Run `weirctl show failures` for the party and the cause.
       - alert: WeirHighLatency
-        expr: histogram_quantile(0.99, rate(weir_route_first_byte_seconds_bucket[5m])) > 1
+        expr: |
+          (increase(weir_route_slow_requests_total[5m])
+            / sum without (code) (increase(weir_route_requests_total[5m])) > 0.01
+            and sum without (code) (increase(weir_route_requests_total[5m])) > 19.5)
+          or (increase(weir_listener_slow_requests_total[5m])
+            / sum without (code) (increase(weir_listener_requests_total[5m])) > 0.01
+            and sum without (code) (increase(weir_listener_requests_total[5m])) > 19.5)
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The p99 time to first byte of route {{ $labels.route }} is over 1 s."
-          description: weirctl show backends has the latency of each server.
+          summary: "Over 1 % of the requests of {{ $labels.route }}{{ $labels.listener }} are slow."
+          description: Run `weirctl show failures`. Raise slow-threshold on a route of long polls.
+      - alert: WeirServerFailing
+        expr: |
+          sum without (outcome) (
+            increase(weir_server_requests_total{outcome!~"success|abandoned"}[5m])) > 4.5
+          and sum without (outcome) (
+            rate(weir_server_requests_total{outcome!~"success|abandoned"}[5m]))
+            / sum without (outcome) (rate(weir_server_requests_total[5m])) > 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Server {{ $labels.backend }}/{{ $labels.server }} fails over 5 % of attempts."
+          description: Run `weirctl show failures` for the party and the cause.
+      - alert: WeirBackendDown
+        expr: weir_backend_state{state="down"} > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "All servers of backend {{ $labels.backend }} are down."
+          description: Run `weirctl show backends`.
+      - alert: WeirBackendOverloaded
+        expr: rate(weir_refused_requests_total{reason=~"servers-full|waited-long"}[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses requests because its servers are full."
+          description: Run `weirctl show failures` for the party and the cause.
+      - alert: WeirHostShortage
+        expr: rate(weir_failed_attempts_total{cause=~"no-ports|no-descriptors"}[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} lacks local ports or file descriptors."
+          description: Run `weirctl show failures` for the party and the cause.
+      - alert: WeirClientCertificatesRefused
+        expr: increase(weir_listener_refused_certificates_total[5m]) > 4.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Listener {{ $labels.listener }} refuses client certificates."
+          description: Run `weirctl show failures` for the party and the cause.
       - alert: WeirBackendPanic
         expr: weir_backend_panicking_workers > 0
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "Backend {{ $labels.backend }} has too few healthy servers."
-          description: Unhealthy servers get requests too. See weirctl show backends.
+          description: Unhealthy servers get requests too. Run `weirctl show backends`.
       - alert: WeirConnectionLimitReached
         expr: rate(weir_stream_refused_total[5m]) > 0
         for: 5m
@@ -143,7 +208,31 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Pool {{ $labels.pool }} has too few healthy servers."
-          description: Unhealthy servers get flows too. See weirctl show pools.
+          description: Unhealthy servers get flows too. Run `weirctl show pools`.
+      - alert: WeirLinkDown
+        expr: weir_port_link_up == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Port {{ $labels.port }} has no link."
+          description: Run `weirctl show ports`, and check the cable and the switch port.
+      - alert: WeirPacketsMissed
+        expr: |
+          rate(weir_port_rx_missed_total[5m]) + rate(weir_port_rx_errors_total[5m])
+          > rate(weir_port_rx_packets_total[5m]) / 1000
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Port {{ $labels.port }} loses over 0.1 % of its packets."
+          description: Run `weirctl show ports`. RX-MISSED rises if a worker is too slow.
+      - alert: WeirPacketsUndeliverable
+        expr: |
+          rate(weir_drops_packets_total{reason=~"no-member|no-route|neighbour-failed"}[5m]) > 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} drops packets: {{ $labels.reason }}."
+          description: Run `weirctl show drops`.
       - alert: WeirLinkFlapping
         expr: increase(weir_port_link_downs_total[15m]) > 2
         for: 1m
@@ -157,21 +246,21 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "VIP {{ $labels.vip }} is under a SYN flood."
-          description: The SYN proxy is active. See weirctl show syn-proxy.
+          description: The SYN proxy is active. Run `weirctl show syn-proxy`.
       - alert: WeirPacketWorkersBusy
         expr: rate(weir_worker_busy_cycles_total[5m]) / rate(weir_worker_cycles_total[5m]) > 0.9
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "The packet workers of {{ $labels.instance }} are over 90 % busy."
-          description: Check weirctl show drops, and add CPUs to node.cores.
+          description: Run `weirctl show drops`, and add CPUs to node.cores.
       - alert: WeirAddressNotAnnounced
         expr: max without (instance) (weir_bgp_announced) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "No node announces {{ $labels.address }}."
-          description: weirctl show bgp has the reason.
+          description: Run `weirctl show bgp`.
   - name: weir-cache-and-limits
     rules:
       - alert: WeirCacheDiskFailed
@@ -180,14 +269,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The cache of {{ $labels.instance }} uses memory only."
-          description: Its disk is out of service. See weirctl cache show.
+          description: Its disk is out of service. Run `weirctl cache show`.
       - alert: WeirRateLimitStoreFailing
         expr: rate(weir_rate_limit_store_errors_total[5m]) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot use the rate-limit store."
-          description: Each node limits on its own. See weirctl show rate-limits.
+          description: Each node limits on its own. Run `weirctl show rate-limits`.
   - name: weir-log
     rules:
       - alert: WeirLogFailed
@@ -219,7 +308,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} knows no leader, and cannot commit changes."
-          description: Traffic is not affected. Check that a majority of the nodes is running.
+          description: Traffic is not affected. Run `weirctl cluster` for the missing nodes.
       - alert: WeirNodeFailed
         expr: |
           max by (job, node, state) (weir_cluster_node_state{state=~"down|stuck"}) > 0
@@ -243,7 +332,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.node }} does not run the cluster's configuration."
-          description: weirctl config history has the reason.
+          description: Run `weirctl config history`.
       - alert: WeirNodeDiverged
         expr: |
           max by (job, node) (weir_cluster_node_state{state="diverged"}) > 0

@@ -127,8 +127,9 @@ void check_health(const struct facts *facts, struct doctor_report *report)
     } else if (subject->lacks_discovery) {
         report_add(report, "health-checks", DOCTOR_ERROR,
                    "`discover` has no effect: no control plane manages the configuration");
-        report_remedy(report, "run weir-controlplane with --config set to the data plane's file, "
-                              "then `weirctl config commit`");
+        report_remedy(report,
+                      "run `weirctl config commit` with the data plane's file, which must be "
+                      "the control plane's --config");
     } else if (subject->plane == DOCTOR_PLANE_RUNNING) {
         report_add(report, "health-checks", DOCTOR_OK, "%s are running", work);
     } else if (subject->controlplane_unit.enabled) {

@@ -21,27 +21,14 @@ static const uint8_t proxy_header[PROBE_PROXY_HEADER_SIZE] = {
 
 _Static_assert(CONFIG_HEALTH_EXPECT_MAX < PROBE_TEXT_SIZE, "`expect` must fit a probe_answer");
 
-// connect() fails with EADDRNOTAVAIL also if this machine has no source address for the server,
-// such as without IPv6. That server is unreachable. A UDP socket gets the error only in that case.
-static bool lacks_source_address(const struct probe *probe)
-{
-    struct transport_address address = transport_address_of(&probe->address, 1);
-    int fd = socket(address.socket.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    if (fd < 0)
-        return false;
-    bool lacks = connect(fd, &address.socket.any, address.size) != 0 && errno == EADDRNOTAVAIL;
-    close(fd);
-    return lacks;
-}
-
 bool probe_is_shortage(const struct probe *probe, int error)
 {
-    if (error == EADDRNOTAVAIL)
-        return !lacks_source_address(probe);
-    if (error == EAGAIN) // no UDP port is free; for a Unix socket, the server's backlog is full
-        return probe->check == CONFIG_HEALTH_UDP;
-    return error == EMFILE || error == ENFILE || error == ENOBUFS || error == ENOMEM ||
-           error == EADDRINUSE;
+    const struct transport_address address = transport_address_of(&probe->address, 1);
+    const enum connection_fault fault = connection_fault_of(error);
+    if (error == EAGAIN && probe->check == CONFIG_HEALTH_UDP) // no UDP port is free
+        return true;
+    return connection_fault_is_local(fault) &&
+           !(fault == CONNECTION_NO_PORTS && transport_lacks_source(&address));
 }
 
 static void load_payloads(struct probe *probe, const struct probe_request *request)
@@ -107,7 +94,7 @@ static const char *send_payload(struct probe *probe)
     ssize_t size = send(probe->socket_fd, probe->unsent.data, probe->unsent.size, MSG_NOSIGNAL);
     bool connects_only = probe->check == CONFIG_HEALTH_TCP && probe->unsent.size == 0 &&
                          probe->answer.wanted_size == 0;
-    if (size < 0 && connects_only && (errno == EPIPE || errno == ECONNRESET))
+    if (size < 0 && connects_only && connection_fault_of(errno) == CONNECTION_RESET)
         return passed; // the server accepted the connection and has already closed it
     if (size < 0)
         return describe_errno(probe);

@@ -72,7 +72,7 @@ bool index_has(struct cache_thread *thread, const struct cache_query *query)
     return found;
 }
 
-struct cache_object *index_peek(struct cache_thread *thread, const struct cache_query *query)
+struct cache_object *cache_peek(struct cache_thread *thread, const struct cache_query *query)
 {
     const struct cache_shard *shard = shard_of_hash(thread->store, query->key.hash);
     bool other_variants;

@@ -78,7 +78,7 @@ static bool keep(struct cache_thread *thread, struct cache_slice_hold *hold, uin
     bool has_space = cache_slices_have_space(store, &query.query.key);
     if ((has_space || is_last_resort) && cache_tier_has(store, &query.query.key))
         return true;
-    struct cache_object *slice = index_peek(thread, &query.query);
+    struct cache_object *slice = cache_peek(thread, &query.query);
     bool is_stored = slice && (may_fill || !cache_object_is_filling(slice));
     bool fits = is_stored && (has_space || slice->part_count == 0 || object_body(slice)->pins > 0);
     struct cache_object **place = fits ? free_place(hold, index) : NULL;

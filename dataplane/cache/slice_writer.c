@@ -199,7 +199,7 @@ static bool store_slice(struct cache_thread *thread, struct cache_slice_writer *
                         bool is_disk_busy)
 {
     struct cache_store *store = thread->store;
-    struct cache_object *stored = index_peek(thread, &writer->slice.query);
+    struct cache_object *stored = cache_peek(thread, &writer->slice.query);
     if (stored && !cache_object_is_filling(stored)) {
         writer->current = stored;
         return true;

@@ -216,6 +216,8 @@ struct cache_query {
 // must release it. `*other_variants` is set to whether a variant of the key was passed over.
 struct cache_object *cache_lookup(struct cache_thread *thread, const struct cache_query *query,
                                   bool *other_variants);
+// Works like cache_lookup(), but counts no hit. It is for every lookup that serves no client.
+struct cache_object *cache_peek(struct cache_thread *thread, const struct cache_query *query);
 
 // Takes another reference, which any attached thread may release.
 void cache_object_acquire(struct cache_object *object);

@@ -486,8 +486,6 @@ struct cache_object *index_lookup(const struct cache_shard *shard, const struct 
                                   bool *other_variants);
 // Returns true if a lookup would find an object. It needs no lock, and counts no hit.
 bool index_has(struct cache_thread *thread, const struct cache_query *query);
-// Works like cache_lookup(), but counts no hit.
-struct cache_object *index_peek(struct cache_thread *thread, const struct cache_query *query);
 // Adds an object in front of the others of its key, as PLACE_FILLING.
 void index_insert(struct cache_shard *shard, struct cache_object *object);
 // Adds `object` directly before `next`, as PLACE_FILLING.

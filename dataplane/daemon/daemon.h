@@ -78,7 +78,8 @@ struct daemon {
     struct retired *retired; // of retired_list.c; owned, NULL except in a successor
     int signal_fd;
     bool has_lost_monitor;
-    bool has_failed_reload; // and none has succeeded since
+    bool has_failed_reload;         // and none has succeeded since
+    char reload_error[ERRBUF_SIZE]; // its cause
     uint64_t started_ns;
     uint64_t changes;         // of the configuration, since the start
     uint64_t reloads_refused; // changes of the file that were not taken over
@@ -153,6 +154,8 @@ void show_routes(void *daemon, const json_t *arguments, struct ipc_reply *reply)
 void show_backends(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 void show_active(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 void show_servers(void *daemon, const json_t *arguments, struct ipc_reply *reply);
+void show_failures(void *daemon, const json_t *arguments, struct ipc_reply *reply);
+void show_busiest(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 void show_connections(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 
 // end_connections.c
@@ -218,6 +221,9 @@ void show_forwarding(void *daemon, const json_t *arguments, struct ipc_reply *re
 void show_delays(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 void delay_request_begin(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 void delay_request_poll(void *daemon, const json_t *arguments, struct ipc_reply *reply);
+
+// show_log.c: keeps what the percentiles of the recent past need.
+void show_log_turn(struct daemon *daemon, uint64_t now_ns);
 
 // show_topics.c
 void show_topics(void *daemon, const json_t *arguments, struct ipc_reply *reply);

@@ -11,16 +11,19 @@ from lab import run
 DAYS = "30"
 
 
-def backdate(pair, days):
-    """Makes a self-signed certificate begin that much earlier. `openssl req` cannot."""
+def backdate(pair, days, ends_days_earlier=0, signer=None):
+    """Makes a certificate begin that much earlier. `openssl req` cannot. `signer` is the key of its
+    issuer, unless it is self-signed."""
     from cryptography import x509  # the demonstration does without it
     from cryptography.hazmat.primitives import hashes, serialization
     chain = pathlib.Path(pair["chain"])
     old = x509.load_pem_x509_certificate(chain.read_bytes())
-    key = serialization.load_pem_private_key(pathlib.Path(pair["key"]).read_bytes(), None)
+    key = serialization.load_pem_private_key(
+        pathlib.Path(signer or pair["key"]).read_bytes(), None)
     new = x509.CertificateBuilder(
         old.issuer, old.subject, old.public_key(), old.serial_number,
-        old.not_valid_before - datetime.timedelta(days), old.not_valid_after, list(old.extensions))
+        old.not_valid_before - datetime.timedelta(days),
+        old.not_valid_after - datetime.timedelta(ends_days_earlier), list(old.extensions))
     chain.write_bytes(new.sign(key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM))
 
 

@@ -10,6 +10,7 @@ patience = 3
 gate = {
   'change/busy_node': [150, 'dataplane/daemon/upgrade dataplane/daemon/state dataplane/daemon/services.c dataplane/stream/worker'],
   'reload/keys': [40, 'base/config dataplane/daemon/config dataplane/stream/worker'],
+  'control/incidents': [130, 'configs/observability dataplane/stream/observe dataplane/stream/upstream dataplane/daemon/control dataplane/packet/port'],
   'control/cluster_setup': [130, 'controlplane/cli/commands/cluster controlplane/daemon/offline'],
   'stream/waf_differential': [100, 'dataplane/stream/filter/waf'],
   'control/acme': [90, 'controlplane/acme controlplane/daemon/sync'],
@@ -28,6 +29,7 @@ gate = {
   'control/outages': [30, 'controlplane/cluster controlplane/daemon'],
   'log/log_crash': [30, 'storage/log storage/device'],
   'project/soak': [60, 'tests/soak'],
+  'stream/causes': [15, 'dataplane/stream/upstream dataplane/stream/observe base/transport'],
   'control/api_texts': [10, 'controlplane/api controlplane/daemon/api'],
   'stream/guards': [90, 'dataplane/stream/route dataplane/stream/exchange'],
   'stream/import_generated': [60, 'controlplane/import'],
@@ -45,8 +47,7 @@ gate = {
   'control/ban': [30, 'dataplane/ban controlplane/ban dataplane/packet/parts/ban controlplane/cli/commands/traffic'],
   'control/health': [42, 'controlplane/health controlplane/daemon/health dataplane/daemon/state'],
   'control/node_status': [30, 'controlplane/daemon/node controlplane/cli/commands/node dataplane/daemon/control'],
-  'control/scripts':
-    [30, 'controlplane/cli controlplane/commit controlplane/daemon/api controlplane/daemon/node'],
+  'control/scripts': [30, 'controlplane/cli controlplane/commit controlplane/daemon/api controlplane/daemon/node'],
   'log/log_faults': [30, 'storage/kafka dataplane/log'],
   'log/log_transactions': [30, 'storage/kafka'],
   'log/work': [30, 'controlplane/cli/commands/log'],

@@ -114,6 +114,8 @@ class Weir:
     def upgrade(self):
         self.started.append(self.plane.ask("upgrade", "--timeout", "1m")["pid"])
         self.plane.ask("show", "connections", "--limit", "100000")  # also the old process's
+        for view in ("failures", "busiest", "servers", "routes"):
+            self.plane.ask("show", view)
 
     def own_descriptors(self):
         """Counts all descriptors of the newest process but its connections to the servers."""

@@ -41,8 +41,7 @@ struct world {
     struct stream_counters counters;
     struct backend_counts backend_counts;
     struct server_counts server_counts;
-    uint64_t panicking, server_requests[1][OUTCOMES];
-    struct histogram durations;
+    uint64_t panicking;
     _Atomic bool drained;
     struct health_table health;
 };
@@ -250,9 +249,7 @@ static void open_backends(struct world *world, const struct config *config)
     CHECK(health_table_init(&world->health, 1) == ERROR_NONE);
     world->counters = (struct stream_counters){.servers = &world->server_counts,
                                                .backends = &world->backend_counts,
-                                               .backend_panics = &world->panicking,
-                                               .server_requests = world->server_requests,
-                                               .server_whole = &world->durations};
+                                               .backend_panics = &world->panicking};
     struct backend_node *node = backend_node_create(world->outage->workers, &world->counters);
     world->backends = calloc(world->outage->workers, sizeof(*world->backends));
     CHECK(node && world->backends);

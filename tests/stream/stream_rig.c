@@ -334,7 +334,7 @@ uint64_t rig_count(const struct stream_rig *rig, enum stream_counter family, enu
 struct streams_backend_view rig_backend_view(const struct stream_rig *rig)
 {
     struct streams_backend_view view;
-    streams_backend_view(rig->streams, streams_slot(rig->streams, LEDGER_BACKEND, 0), &view);
+    streams_backend_view(rig->streams, 0, 0, &view);
     return view;
 }
 

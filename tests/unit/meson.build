@@ -232,7 +232,7 @@ unit_tests = [
   {'dir': 'dataplane/stream/observe',
     'deps': [observe_dep, jansson_dep, small_log_dep],
     'env': {'ERRORS_PAGE': reference / 'http-errors.md'},
-    'shared': ['access_log', 'access_record', 'access_topic', 'ledger', 'refusal'],
+    'shared': ['access_log', 'access_record', 'access_topic', 'ledger', 'recent', 'refusal'],
     'threads': ['access_log'], 'overrides': {'access_log': {'timeout': 120}}},
   {'dir': 'dataplane/stream/proxy/postgres/messages', 'prefix': 'postgres_',
     'deps': [postgres_dep],

@@ -59,9 +59,10 @@
 #define CONFIG_SERVERS_MAX      32000 // in all backends together
 #define CONFIG_PRIORITY_MAX     15    // of a server
 #define CONFIG_HTTP_ROUTES_MAX  80000
-#define CONFIG_MATCHES_MAX      1024 // of one kind in a route
-#define CONFIG_EDITS_MAX        64   // of one list of header changes
-#define CONFIG_STATUSES_MAX     16   // ranges that a check takes
+#define CONFIG_SLOW_NS          1000000000ULL // the default of `slow-threshold`
+#define CONFIG_MATCHES_MAX      1024          // of one kind in a route
+#define CONFIG_EDITS_MAX        64            // of one list of header changes
+#define CONFIG_STATUSES_MAX     16            // ranges that a check takes
 
 // Whoever may change the configuration does not choose among all programs of a machine.
 #define CONFIG_SCRIPTS_FOLDER "/etc/weir/health/"
@@ -600,6 +601,7 @@ struct config_http_route {
     struct config_route_cache cache;
     uint64_t body_bytes;      // 0: the listener's limit
     uint64_t upgrade_idle_ns; // 0: the listener's timeout
+    uint64_t slow_ns;         // 0: CONFIG_SLOW_NS
     struct config_error_page *error_pages;
     uint32_t error_page_count;
     struct config_files files;

@@ -175,8 +175,10 @@ static void warn_route(struct reader *reader, const struct config_http_route *ro
         warn_files(reader, route);
     if (route->mirror.timeout_ns > 0)
         warn_mirror(reader, route);
-    if (!http)
+    if (!http) {
         WARN_NO_EFFECT(reader, route->bandwidth, "without HTTP", "remove it");
+        WARN_NO_EFFECT(reader, route->slow_ns, "without HTTP", "remove it");
+    }
     if (!http && route->error_page_count > 0)
         warn(reader, validate_node_of(reader, route->name, route),
              "`error-pages` has no effect without HTTP\nremove it");

@@ -9,7 +9,7 @@
 
 #include "base/error.h"
 
-#define TABLE_COLUMNS_MAX 18
+#define TABLE_COLUMNS_MAX 19
 
 enum table_align {
     TABLE_LEFT,

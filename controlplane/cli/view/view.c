@@ -232,6 +232,11 @@ enum error view_print(const struct view *view, const json_t *result, bool all, F
         error = table_print(&table, out);
     else if (view->none)
         fprintf(notes, "%s\n", view->none);
+    if (view->recent && table.cell_count > 0 && json_object_get(result, "window_s")) {
+        fflush(out); // where both go to one place, the remark comes last
+        fprintf(notes, "%s cover the last %" PRIu64 " s\n", view->recent,
+                get_unsigned(result, "window_s"));
+    }
     table_fini(&table);
     return error;
 }

@@ -43,6 +43,7 @@ struct view {
     const char *nested; // key of an array in each of those, whose items are the rows; or NULL
     const char *hidden; // rows whose number under this key is 0 are left out; or NULL
     const char *none;   // what to remark when there are no rows
+    const char *recent; // the figures that cover only the result's `window_s`; or NULL
     struct view_column columns[TABLE_COLUMNS_MAX + 1]; // up to the first without a header
 };
 

@@ -8,8 +8,9 @@ import { lookUp, nameColumn, numberColumn, PagedTable, rateColumn, tablesView } 
 
 const requestsColumn = rateColumn("Requests/s", "requests");
 const latencyColumns = [
-  numberColumn("p50", "p50_us", microseconds),
+  numberColumn("p50 (2 min)", "p50_us", microseconds),
   numberColumn("p99", "p99_us", microseconds),
+  numberColumn("Slowest", "slowest_us", microseconds),
 ];
 
 /** @param {string} name */

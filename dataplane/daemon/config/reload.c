@@ -371,6 +371,15 @@ static void reload(struct daemon *daemon, const json_t *arguments, struct ipc_re
     config_destroy(config);
 }
 
+// Keeps the first problem of the file, or else the message of the error.
+static void keep_error(struct daemon *daemon, const struct ipc_reply *reply)
+{
+    const json_t *problem = json_array_get(json_object_get(reply->details, "problems"), 0);
+    const char *first = get_text(problem, "message");
+    error_explain(daemon->reload_error, sizeof(daemon->reload_error), ERROR_INVALID, "%s%s%s",
+                  reply->message, first ? ": " : "", first ? first : "");
+}
+
 void daemon_reload(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     struct daemon *daemon = context;
@@ -384,6 +393,7 @@ void daemon_reload(void *context, const json_t *arguments, struct ipc_reply *rep
     daemon->has_failed_reload = reply->code != NULL;
     if (reply->code) {
         daemon->reloads_refused++;
+        keep_error(daemon, reply);
         daemon_reopen_log(daemon); // log rotation must not depend on the state of other files
         return;
     }
@@ -392,6 +402,7 @@ void daemon_reload(void *context, const json_t *arguments, struct ipc_reply *rep
     // The rest is applied, and a control plane would take an error for a refusal.
     daemon->has_failed_reload = is_same && source_warn_of_includes(daemon, reply->result);
     daemon->reloads_refused += daemon->has_failed_reload;
+    snprintf(daemon->reload_error, sizeof(daemon->reload_error), "an edited file needs a commit");
     if (is_managed)
         json_object_update_new(reply->result,
                                json_pack("{s:b, s:b, s:b}", "managed", true, "same_text", is_same,

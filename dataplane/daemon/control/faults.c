@@ -1,5 +1,7 @@
 #include "dataplane/daemon/control/faults.h"
 
+#include <stdio.h>
+
 #include "base/config/edit/discover.h"
 #include "base/ipc/json_set.h"
 #include "dataplane/daemon/config/source.h"
@@ -8,14 +10,20 @@ struct fault {
     const char *metric, *help;
     uint64_t value;
     const char *key;     // of a count in the status, or
-    const char *warning; // its message while the value is 1
+    const char *warning; // its message while the value is not 0
 };
 
 void faults_report(const struct daemon *daemon, json_t *status, json_t *metrics)
 {
     const struct ipc_server_counts clients = ipc_server_counts(daemon->server);
     const char *acme = daemon_acme_warning(daemon);
+    char name_error[ERRBUF_SIZE] = "", reload_error[ERRBUF_SIZE + 32];
+    (void)snprintf(reload_error, sizeof(reload_error), "the last reload failed: %s",
+                   daemon->reload_error);
     const struct fault faults[] = {
+        {"weir_unresolved_names", "Host names of servers whose last DNS lookup has failed.",
+         daemon->streams ? streams_failing_names(daemon->streams, name_error) : 0, NULL,
+         name_error},
         {"weir_health_checker_missing", "1 while no control plane runs the health checks.",
          !daemon->health.context.checker_present && config_checked_count(daemon->config) > 0, NULL,
          HEALTH_WARNING "; " HEALTH_REMEDY},
@@ -28,8 +36,7 @@ void faults_report(const struct daemon *daemon, json_t *status, json_t *metrics)
         {"weir_monitor_lost", "1 after the data plane's weir-monitor has exited.",
          daemon->has_lost_monitor, NULL, PRIVILEGES_LOST "; restart weir-dataplane"},
         {"weir_config_last_reload_failed", "1 from a failed reload until one succeeds.",
-         daemon->has_failed_reload, NULL,
-         "the last reload failed; weirctl reload tries again, and prints the cause"},
+         daemon->has_failed_reload, NULL, reload_error},
         {"weir_config_committed_revision", "The running revision, or 0 for uncommitted files.",
          source_revision(daemon), NULL, NULL},
         {"weir_config_reloads_refused_total", "Reloads that have failed.", daemon->reloads_refused,
@@ -49,6 +56,6 @@ void faults_report(const struct daemon *daemon, json_t *status, json_t *metrics)
             set_number(status, fault->key, fault->value);
         else if (fault->value && fault->warning)
             json_array_append_new(get_or_add(status, "warnings", json_array),
-                                  json_string(fault->warning));
+                                  ipc_text(fault->warning));
     }
 }

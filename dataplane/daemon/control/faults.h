@@ -7,7 +7,7 @@
 #define HEALTH_REMEDY    "start weir-controlplane with --plane set to this data plane's socket"
 #define DISCOVER_WARNING "`discover` has no effect: no control plane manages this configuration"
 #define DISCOVER_REMEDY \
-    "start weir-controlplane with --config set to this file, then run weirctl config commit"
+    "run weirctl config commit with this file, which must be the control plane's --config"
 
 // Adds the counts and "warnings" to the object `status`, and {"name", "help", "value"} for each
 // fault to the array `metrics`. Either may be NULL.

@@ -129,6 +129,8 @@ static const struct request {
     {"show.routes", show_routes, has_streams, NULL},
     {"show.backends", show_backends, has_streams, NULL},
     {"show.servers", show_servers, has_streams, NULL},
+    {"show.failures", show_failures, has_streams, IPC_ARGUMENTS(IPC_ROW_LIMIT)},
+    {"show.busiest", show_busiest, has_streams, IPC_ARGUMENTS(IPC_ROW_LIMIT)},
     {"connections.end", daemon_end_connections, has_streams,
      IPC_ARGUMENTS(IPC_REQUIRED("backend", NAME), IPC_OPTIONAL("server", NAME))},
     {"show.connections", show_connections, has_streams, IPC_ARGUMENTS(IPC_ROW_LIMIT, CLIENT)},

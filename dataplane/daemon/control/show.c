@@ -627,6 +627,7 @@ void show_workers(void *context, const json_t *arguments, struct ipc_reply *repl
     }
     reply->result = json_pack("{s:o, s:o, s:o}", "workers", workers, "stream_workers",
                               show_stream_workers(daemon), "log_workers", show_log_workers(daemon));
+    show_with_window(daemon, reply->result);
 }
 
 struct neighbours_reply {

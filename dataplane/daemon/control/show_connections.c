@@ -28,7 +28,7 @@ static bool wanted(const struct connections_reply *to, const struct proxy_client
 
 static json_t *name(const char *text)
 {
-    return *text ? json_string(text) : json_null();
+    return *text ? ipc_text(text) : json_null();
 }
 
 static json_t *request_age(const struct proxy_client_view *view)
@@ -50,14 +50,16 @@ static bool add(void *context, uint32_t worker, const struct proxy_client_view *
     json_array_append_new(
         to->connections,
         json_pack(
-            "{s:i, s:o, s:i, s:s, s:s?, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:s?, s:o}",
+            "{s:i, s:o, s:i, s:s, s:s?, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:s?, s:o, "
+            "s:o, s:o}",
             "worker", (int)worker, "client", view->port ? address_text(&view->client) : json_null(),
             "client_port", (int)view->port, "listener", view->listener, "tls", view->tls, "state",
             view->state, "route", name(view->route), "backend", name(view->backend), "server",
             name(view->server), "age_s", number(view->age_ns / NANOSECONDS_PER_SECOND),
             "request_age_ms", request_age(view), "requests", number(view->requests),
             "received_bytes", number(view->received_bytes), "sent_bytes", number(view->sent_bytes),
-            "http", view->http, "streams", number(view->streams)));
+            "http", view->http, "streams", number(view->streams), "path", name(view->path), "id",
+            name(view->id)));
     return true;
 }
 

@@ -89,6 +89,13 @@ void show_read_place(const json_t *arguments, uint32_t *worker, uint32_t *positi
 // The arguments to ask on with for `left` more rows.
 json_t *show_next(uint32_t worker, uint32_t position, json_int_t left);
 
+// show_recent.c
+
+// Adds how far the recent past reaches back to a result, and returns that.
+json_t *show_with_window(const struct daemon *daemon, json_t *result);
+void show_set_latency(json_t *item, const struct recent_view *view);
+json_t *show_last_failure(const struct recent_view *view);
+
 // show_streams.c: what each stream worker carries; an empty list without a stream plane.
 json_t *show_stream_workers(const struct daemon *daemon);
 

@@ -136,6 +136,11 @@ struct handshakes_reply {
     json_t *members;
 };
 
+static json_t *recent_time(double time_us)
+{
+    return time_us > 0 ? json_real(time_us) : json_null();
+}
+
 static void add_handshakes(void *context, const struct plane_member_view *view)
 {
     const struct handshakes_reply *to = context;
@@ -143,9 +148,10 @@ static void add_handshakes(void *context, const struct plane_member_view *view)
     json_t *item = json_pack("{s:s, s:s, s:o}", "pool", view->pool, "member", view->name,
                              "handshakes", number(took.count));
     if (took.count) {
-        json_object_set_new(item, "p50_us", json_real(took.p50_us));
-        json_object_set_new(item, "p90_us", json_real(took.p90_us));
-        json_object_set_new(item, "p99_us", json_real(took.p99_us));
+        json_object_set_new(item, "p50_us", recent_time(took.p50_us));
+        json_object_set_new(item, "p90_us", recent_time(took.p90_us));
+        json_object_set_new(item, "p99_us", recent_time(took.p99_us));
+        json_object_set_new(item, "slowest_us", recent_time(took.slowest_us));
         json_t *buckets = json_array();
         for (uint32_t i = 0; i < took.bucket_count; i++)
             json_array_append_new(buckets, json_pack("[f, o]", took.buckets[i].longest_us,
@@ -160,7 +166,8 @@ void show_handshakes(void *context, const json_t *arguments, struct ipc_reply *r
     const struct daemon *daemon = context;
     struct handshakes_reply to = {.daemon = daemon, .members = json_array()};
     plane_walk_members(daemon->plane, add_handshakes, &to);
-    reply->result = json_pack("{s:o}", "members", to.members);
+    reply->result =
+        json_pack("{s:o, s:i}", "members", to.members, "window_s", 2 * PLANE_RECENT_PERIOD_S);
 }
 
 static void add_counter(const struct stats_reader *stats, size_t family, uint32_t instance,

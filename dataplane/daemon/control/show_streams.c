@@ -1,10 +1,7 @@
 // What the stream plane shows of itself, as JSON. Shapes are documented in
 // docs/reference/weirctl-json.md.
-#include <string.h>
-
 #include "base/config/model/guards.h"
 #include "base/config/model/listeners.h"
-#include "base/stats/histogram.h"
 #include "dataplane/daemon/control/show_priv.h"
 #include "dataplane/daemon/daemon.h"
 #include "dataplane/daemon/upgrade/retired.h"
@@ -37,15 +34,6 @@ static void set_requests(json_t *item, const struct daemon *daemon, enum stream_
         all += of_class;
     }
     set_number(item, "requests", all);
-}
-
-static void set_latency(json_t *item, const struct histogram *first_byte,
-                        const struct histogram *whole)
-{
-    json_object_set_new(item, "first_byte_p50_us", quantile(first_byte, 0.5));
-    json_object_set_new(item, "first_byte_p99_us", quantile(first_byte, 0.99));
-    json_object_set_new(item, "p50_us", quantile(whole, 0.5));
-    json_object_set_new(item, "p99_us", quantile(whole, 0.99));
 }
 
 static json_t *refusals_of(const struct daemon *daemon)
@@ -155,32 +143,30 @@ static void set_listeners_and_guards(json_t *item, const struct config *config, 
 void show_routes(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     const struct daemon *daemon = context;
-    const struct stats_reader *stats = streams_stats(daemon->streams);
     json_t *routes = json_array();
     for (uint32_t i = 0; i < daemon->config->http_route_count; i++) {
         uint32_t slot = streams_slot(daemon->streams, LEDGER_ROUTE, i);
-        struct histogram first_byte = {.sum_ns = 0}, whole = {.sum_ns = 0};
-        stats_reader_histogram(stats, STREAM_ROUTE_FIRST_BYTE, slot, &first_byte);
-        stats_reader_histogram(stats, STREAM_ROUTE_WHOLE, slot, &whole);
+        struct recent_view recent = {.slowest_ns = 0};
+        streams_read_recent(daemon->streams, RECENT_ROUTE, slot, &recent);
         json_t *item = route_item(daemon->config, &daemon->config->http_routes[i]);
         set_listeners_and_guards(item, daemon->config, i);
         set_requests(item, daemon, STREAM_ROUTE_REQUESTS, slot);
-        set_latency(item, &first_byte, &whole);
+        set_number(item, "slow", sum(daemon, STREAM_ROUTE_SLOW, slot));
+        show_set_latency(item, &recent);
         json_array_append_new(routes, item);
     }
-    reply->result = json_pack("{s:o}", "routes", routes);
+    reply->result = show_with_window(daemon, json_pack("{s:o}", "routes", routes));
 }
 
 // What a server's requests, or those of several, came to.
 struct served {
     uint64_t active, requests, errors;
     uint64_t outcomes[OUTCOMES];
-    struct histogram first_byte, whole;
+    struct recent_view recent;
 };
 
 static void add_served(const struct daemon *daemon, uint32_t slot, struct served *served)
 {
-    const struct stats_reader *stats = streams_stats(daemon->streams);
     served->active += sum(daemon, STREAM_SERVER, slot);
     for (uint32_t outcome = 0; outcome < OUTCOMES; outcome++) {
         uint64_t ended = sum(daemon, STREAM_SERVER_REQUESTS, slot * OUTCOMES + outcome);
@@ -188,8 +174,7 @@ static void add_served(const struct daemon *daemon, uint32_t slot, struct served
         served->outcomes[outcome] += ended;
         served->errors += outcome_is_failure((enum outcome)outcome) ? ended : 0;
     }
-    stats_reader_histogram(stats, STREAM_SERVER_FIRST_BYTE, slot, &served->first_byte);
-    stats_reader_histogram(stats, STREAM_SERVER_WHOLE, slot, &served->whole);
+    streams_read_recent(daemon->streams, RECENT_SERVER, slot, &served->recent);
 }
 
 void show_active(void *context, const json_t *arguments, struct ipc_reply *reply)
@@ -227,45 +212,22 @@ static void set_served(json_t *item, const struct served *served)
     set_number(item, "refused", served->outcomes[OUTCOME_REFUSED]);
     set_number(item, "timeouts", served->outcomes[OUTCOME_TIMEOUT]);
     set_number(item, "resets", served->outcomes[OUTCOME_RESET]);
-    set_latency(item, &served->first_byte, &served->whole);
+    show_set_latency(item, &served->recent);
+    json_object_set_new(item, "last_failure", show_last_failure(&served->recent));
 }
 
-// Those of a backend, as far as they tell of it as a whole.
-struct servers_view {
-    uint32_t usable, drained, down;
-    const char *why;   // the last one went down
-    uint64_t since_ms; // it did
-};
-
-static void look_at_server(struct servers_view *servers, const struct streams_server_view *view)
+static void set_state(json_t *item, const struct daemon *daemon, uint32_t index,
+                      uint32_t first_server)
 {
-    servers->usable += view->usable;
-    servers->drained += strcmp(view->state, "drained") == 0;
-    if (strcmp(view->state, "down") != 0)
-        return;
-    servers->down++;
-    if (view->since_ms < servers->since_ms)
-        return;
-    servers->why = view->why;
-    servers->since_ms = view->since_ms;
-}
-
-static void set_state(json_t *item, const struct daemon *daemon, uint32_t slot,
-                      const struct servers_view *servers, uint32_t server_count)
-{
+    const uint32_t slot = streams_slot(daemon->streams, LEDGER_BACKEND, index);
     struct streams_backend_view view;
-    streams_backend_view(daemon->streams, slot, &view);
-    if (servers->down > 0 && servers->down + servers->drained == server_count) {
-        view.state = "down";
-        view.why = servers->why;
-        view.since_ms = servers->since_ms;
-    }
+    streams_backend_view(daemon->streams, index, first_server, &view);
     json_object_set_new(item, "state", json_string(view.state));
     json_object_set_new(item, "why", view.why ? ipc_text(view.why) : json_null());
     json_object_set_new(item, "since_s", seconds_since(view.why, view.since_ms));
     json_object_set_new(item, "panics", json_boolean(view.panics));
-    set_number(item, "usable", servers->usable);
-    set_number(item, "down", servers->down);
+    set_number(item, "usable", view.usable);
+    set_number(item, "down", view.down);
     set_number(item, "out_workers", view.workers);
     set_number(item, "breaker_openings", sum(daemon, STREAM_BACKEND_OPENINGS, slot));
 }
@@ -278,20 +240,15 @@ void show_backends(void *context, const json_t *arguments, struct ipc_reply *rep
     for (uint32_t i = 0, server = 0; i < daemon->config->backend_count; i++) {
         const struct config_backend *backend = &daemon->config->backends[i];
         uint32_t slot = streams_slot(daemon->streams, LEDGER_BACKEND, i);
-        struct servers_view servers = {.usable = 0};
         struct served served = {.active = 0};
         for (uint32_t j = 0; j < backend->server_count; j++, server++) {
-            uint32_t of_server = streams_slot(daemon->streams, LEDGER_SERVER, server);
-            struct streams_server_view view;
-            streams_server_view(daemon->streams, &backend->servers[j], of_server, &view);
-            look_at_server(&servers, &view);
-            add_served(daemon, of_server, &served);
+            add_served(daemon, streams_slot(daemon->streams, LEDGER_SERVER, server), &served);
             served.active += active_in(old, backend->name, backend->servers[j].name);
         }
         json_t *item = json_pack("{s:s, s:s, s:i}", "name", backend->name, "balancer",
                                  config_stream_balancer_text(backend->balancer), "servers",
                                  (int)backend->server_count);
-        set_state(item, daemon, slot, &servers, backend->server_count);
+        set_state(item, daemon, i, server - backend->server_count);
         set_served(item, &served);
         // Whom clients of this backend asked, where a request counts once.
         set_number(item, "requests", sum(daemon, STREAM_BACKEND, slot));
@@ -302,7 +259,7 @@ void show_backends(void *context, const json_t *arguments, struct ipc_reply *rep
         set_number(item, "moved", sum(daemon, STREAM_BACKEND_MOVED, slot));
         json_array_append_new(backends, item);
     }
-    reply->result = json_pack("{s:o}", "backends", backends);
+    reply->result = show_with_window(daemon, json_pack("{s:o}", "backends", backends));
 }
 
 static json_t *server_item(const struct daemon *daemon, const struct config_backend *backend,
@@ -342,7 +299,7 @@ void show_servers(void *context, const json_t *arguments, struct ipc_reply *repl
                                   server_item(daemon, backend, &backend->servers[j], slot, old));
         }
     }
-    reply->result = json_pack("{s:o}", "servers", servers);
+    reply->result = show_with_window(daemon, json_pack("{s:o}", "servers", servers));
     show_range_end(&range, reply->result);
 }
 

@@ -179,6 +179,7 @@ static void poll_closing(struct daemon *daemon)
 
 static void turn_log(struct daemon *daemon, uint64_t now_ns)
 {
+    show_log_turn(daemon, now_ns);
     const struct daemon_log_handover *handover = &daemon->log_handover;
     if (handover->phase == LOG_HANDOVER_CLOSING)
         poll_closing(daemon);

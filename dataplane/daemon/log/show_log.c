@@ -2,11 +2,35 @@
 #include "dataplane/daemon/control/show_priv.h"
 #include "dataplane/log/log_counters.h"
 
+// The totals when the last period began, and when the current one did. Main thread only.
+static struct histogram appends_before[2], flushes_before[2];
+
+static void begin_period(const struct stats_reader *stats, enum log_counter family,
+                         struct histogram before[static 2])
+{
+    before[0] = before[1];
+    before[1] = (struct histogram){.sum_ns = 0};
+    stats_reader_histogram(stats, family, 0, &before[1]);
+}
+
+void show_log_turn(struct daemon *daemon, uint64_t now_ns)
+{
+    static uint64_t period;
+    if (!daemon->log || period == now_ns / RECENT_PERIOD_NS)
+        return;
+    period = now_ns / RECENT_PERIOD_NS;
+    begin_period(log_worker_stats(daemon->log), LOG_APPEND, appends_before);
+    begin_period(log_worker_stats(daemon->log), LOG_FLUSH, flushes_before);
+}
+
 static void set_times(json_t *item, const struct stats_reader *stats, enum log_counter family,
                       const char *p50, const char *p99)
 {
+    const struct histogram *before = family == LOG_APPEND ? appends_before : flushes_before;
     struct histogram histogram = {.sum_ns = 0};
     stats_reader_histogram(stats, family, 0, &histogram);
+    for (uint32_t i = 0; i < HISTOGRAM_BUCKETS; i++) // a reopened log counts from 0
+        histogram.buckets[i] -= min_u64(histogram.buckets[i], before->buckets[i]);
     json_object_set_new(item, p50, quantile(&histogram, 0.5));
     json_object_set_new(item, p99, quantile(&histogram, 0.99));
 }

@@ -42,6 +42,12 @@
       CONFIG_PORTS_MAX, "Link-down events of a port, including a link that was down at startup.")  \
     X(COUNTER_PORT_FAILOVERS, port_failovers, "weir_port_failovers_total", STATS_COUNTER,          \
       CONFIG_PORTS_MAX, "Failovers between the devices of a port's bond.")                         \
+    T(COUNTER_PORT_LINK_UP, false, "weir_port_link_up", STATS_GAUGE, CONFIG_PORTS_MAX,             \
+      "1 while a port has a link.")                                                                \
+    T(COUNTER_PORT_RX_MISSED, false, "weir_port_rx_missed_total", STATS_COUNTER, CONFIG_PORTS_MAX, \
+      "Packets that the device or the kernel dropped because a receive queue was full.")           \
+    T(COUNTER_PORT_RX_ERRORS, false, "weir_port_rx_errors_total", STATS_COUNTER, CONFIG_PORTS_MAX, \
+      "Packets that the device received with an error.")                                           \
     X(COUNTER_PORT_INJECTED, port_injected, "weir_port_injected_packets_total", STATS_COUNTER,     \
       CONFIG_PORTS_MAX, "Packets from the kernel transmitted on a port.")                          \
     X(COUNTER_BOND_LINK_DOWNS, bond_link_downs, "weir_bond_link_downs_total", STATS_COUNTER,       \
@@ -88,6 +94,10 @@
     X(COUNTER_MEMBER_FINISHED, member_finished, "weir_member_finished_flows", STATS_GAUGE,         \
       TABLES_MEMBER_SLOTS,                                                                         \
       "Closed connections and answered UDP flows of a server in the flow table.")                  \
+    T(COUNTER_MEMBER_STATE, false, "weir_member_state", STATS_GAUGE, TABLES_MEMBER_SLOTS,          \
+      "1 for the state in weirctl show pools.")                                                    \
+    T(COUNTER_MEMBER_CHANGES, false, "weir_member_state_changes_total", STATS_COUNTER,             \
+      TABLES_MEMBER_SLOTS, "Changes of weir_member_state.")                                        \
     X(COUNTER_POOL_DOWN, pool_down, "weir_pool_down_members", STATS_GAUGE, TABLES_POOL_SLOTS,      \
       "Servers of a pool that fail their health check, excluding drained servers.")                \
     X(COUNTER_POOL_PANICS, pool_panics, "weir_pool_panics", STATS_GAUGE, TABLES_POOL_SLOTS,        \

@@ -1,6 +1,7 @@
 // One request to the kernel by rtnetlink(7), and its acknowledgement. Main thread only.
 #pragma once
 
+#include <linux/if_link.h>
 #include <linux/netlink.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -20,3 +21,5 @@ void netlink_add_address(struct netlink_request *request, uint16_t type,
                          const struct ip_address *address);
 // 0 or an errno.
 int netlink_transact(const struct netlink_request *request);
+
+bool netlink_read_link_stats(uint32_t interface, struct rtnl_link_stats64 *stats);

@@ -422,6 +422,7 @@ enum error port_open(const struct config *config, uint32_t index, uint32_t worke
         error = port_punt_open(opening.want, workers, opening.port, why);
     if (error)
         goto detach;
+    port_kernel_drops_watch(opening.port);
     *port = opening.port;
     return ERROR_NONE;
 
@@ -463,6 +464,7 @@ enum error port_start(struct port *port, char *why)
             return error;
     }
     port_set_up_filters(port);
+    port_kernel_drops_watch(port); // a bond opens the sockets of its members only now
     return ERROR_NONE;
 }
 
@@ -470,6 +472,7 @@ void port_stop(struct port *port)
 {
     CHECK(!port->stopped);
     port_punt_close(port);
+    port_kernel_drops_forget(port);
     if (!port->carrier)
         detach(port);
     port->stopped = true;
@@ -536,6 +539,8 @@ void port_read_counters(const struct port *port, struct port_counters *counters)
     // A driver whose reset has failed may have freed what its statistics need.
     const struct port *device = port->carrier ? port->carrier : port;
     read_counters(port->id, device->member_count == 0 && device->reset_devices, counters);
+    if (!device->reset_devices)
+        counters->rx_missed += port_kernel_drops(device);
 }
 
 void port_member_read_counters(const struct port *port, uint32_t index,

@@ -113,11 +113,12 @@ struct port {
     bool punt_jumbo;   // the MTU is beyond net_tap's, so frames go through punt_jumbo_fd
     int punt_jumbo_fd; // owned
     bool stopped;
-    uint16_t punt_id;          // DPDK port of the TAP interface
-    uint32_t punt_interface;   // index of the TAP interface
-    uint16_t punt_queues;      // worker i uses queue i; with fewer, others hand over
-    uint32_t kernel_interface; // index of the kernel interface below the device, 0 without one
-    char driver[32];           // net_af_xdp
+    uint16_t punt_id;              // DPDK port of the TAP interface
+    uint32_t punt_interface;       // index of the TAP interface
+    uint16_t punt_queues;          // worker i uses queue i; with fewer, others hand over
+    uint32_t kernel_interface;     // index of the kernel interface below the device, 0 without one
+    uint64_t earlier_kernel_drops; // of its interfaces, before it started
+    char driver[32];               // net_af_xdp
     _Atomic enum port_steering steering;       // by port_spread_entries() and port_spread()
     char steering_why[PORT_STEERING_WHY_SIZE]; // why not a better one; "": it is the best
     struct rte_mempool *buffers;               // mbufs, owned

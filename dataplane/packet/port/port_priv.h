@@ -147,6 +147,15 @@ enum error port_xdp_queues_choose(const char *device, const struct ethtool_chann
 // receives a file descriptor that holds the lock until it is closed, or -1.
 enum error port_xdp_lock(const char *device, int *lock, char *why);
 
+// kernel_drops.c
+
+// Takes all sockets with a receive ring that have no port yet for those of this port. Call it when
+// the device is configured, and again when it has started.
+void port_kernel_drops_watch(struct port *port);
+void port_kernel_drops_forget(const struct port *port);
+// Returns the number since the port started.
+uint64_t port_kernel_drops(const struct port *port);
+
 // xdp_sockets.c: after the queues of a device are set up, and after the device is closed.
 void port_xdp_sockets_note(uint16_t id);
 void port_xdp_sockets_close(uint16_t id);

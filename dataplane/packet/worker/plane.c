@@ -472,6 +472,8 @@ void plane_destroy(struct plane *plane)
     registry_destroy(plane->endpoints);
     registry_destroy(plane->rules);
     registry_destroy(plane->locals);
+    for (uint32_t slot = 0; slot < TABLES_MEMBER_SLOTS; slot++)
+        free(plane->member_gauges[slot]);
     stats_reader_close(plane->reader);
     stats_destroy(plane->stats);
     marks_fini(&plane->marks);

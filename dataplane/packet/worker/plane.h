@@ -188,11 +188,12 @@ uint64_t plane_tables_version(const struct plane *plane);
 // NULL. The name is valid until the tables change.
 const char *plane_current_server(const struct plane *plane, uint32_t index);
 // How long handshakes with a member (slot) took, from SYN to ACK.
+#define PLANE_RECENT_PERIOD_S   60U
 #define PLANE_HANDSHAKE_BUCKETS 124
 struct plane_handshakes {
     uint64_t count;
-    double p50_us, p90_us, p99_us; // that part took at most so many microseconds
-    uint32_t bucket_count;         // of the histogram; those that hold none are left out
+    double p50_us, p90_us, p99_us, slowest_us; // of the last two periods; 0: they had none
+    uint32_t bucket_count; // of the histogram; those that hold none are left out
     struct {
         double longest_us;
         uint64_t count;

@@ -96,7 +96,8 @@ struct plane {
     uint64_t watches_started;     //
     struct plane_load loads[CONFIG_WORKERS_MAX];
     bool link_up[CONFIG_PORTS_MAX];
-    bool link_was_up[CONFIG_PORTS_MAX]; // at some time since the start
+    struct member_gauges *member_gauges[TABLES_MEMBER_SLOTS]; // owned, or NULL
+    bool link_was_up[CONFIG_PORTS_MAX];                       // at some time since the start
     bool negotiating[CONFIG_PORTS_MAX]; // since the start, so a missing link is no fault yet
     uint64_t started_ns;
     struct plane_bond bonds[CONFIG_PORTS_MAX];
@@ -164,6 +165,13 @@ struct neighbour_actions plane_neighbour_actions(struct plane *plane);
 bool plane_transmit(struct plane *plane, uint32_t port, const uint8_t *frame, uint32_t size);
 // Announces one address at once, and joins its multicast group.
 void plane_announce_address(struct plane *plane, uint32_t port, const struct ip_address *address);
+
+// gauges.c: copies what the views show of ports and servers to the metrics. Call it every second.
+void plane_update_gauges(struct plane *plane, uint64_t now_ns);
+void plane_forget_member(struct plane *plane, uint32_t slot);
+// Subtracts the handshakes that are no longer recent from a server's totals.
+void plane_keep_recent_handshakes(const struct plane *plane, uint32_t slot,
+                                  uint64_t counts[static HANDSHAKE_BUCKETS]);
 
 // links.c: notes how a port begins, once it has started.
 void plane_note_link(struct plane *plane, uint32_t index);

@@ -158,7 +158,7 @@ static void label_members(struct plane *plane, const struct tables *old, const s
     static const enum counter families[] = {
         COUNTER_MEMBER_PACKETS,     COUNTER_MEMBER_BYTES,         COUNTER_MEMBER_REPLY_PACKETS,
         COUNTER_MEMBER_REPLY_BYTES, COUNTER_MEMBER_FLOWS_CREATED, COUNTER_MEMBER_FLOWS,
-        COUNTER_MEMBER_REFUSALS,    COUNTER_MEMBER_FINISHED};
+        COUNTER_MEMBER_REFUSALS,    COUNTER_MEMBER_FINISHED,      COUNTER_MEMBER_CHANGES};
     uint32_t old_limit = old ? old->member_limit : 0;
     for (uint32_t slot = 1; slot < RTE_MAX(old_limit, now->member_limit); slot++) {
         bool was_used = slot < old_limit && old->members[slot].used;
@@ -169,6 +169,8 @@ static void label_members(struct plane *plane, const struct tables *old, const s
                      now->members[slot].pool_name, now->members[slot].name);
         if (used || was_used)
             relabel(plane, families, RTE_DIM(families), slot, was_used, used, label);
+        if (used != was_used)
+            plane_forget_member(plane, slot);
         for (uint32_t w = 0; used && !was_used && w < plane->worker_count; w++)
             handshakes_forget(&plane->workers[w]->stage.handshakes, slot);
     }

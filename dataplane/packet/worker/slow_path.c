@@ -431,6 +431,7 @@ bool plane_turn(struct plane *plane, uint64_t now_ns)
         plane_update_multicast(plane);
         plane_watch_links(plane);
         plane_end_negotiation(plane, now_ns);
+        plane_update_gauges(plane, now_ns);
         look_at_loads(plane);
         plane_watch_turn(plane, now_ns);
         tell_lasting_conflict(plane, now_ns);

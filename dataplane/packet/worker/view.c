@@ -268,6 +268,8 @@ struct plane_handshakes plane_handshakes(const struct plane *plane, uint32_t slo
         view.buckets[view.bucket_count].longest_us = tick_us * handshake_longest(i);
         view.buckets[view.bucket_count++].count = counts[i];
     }
+    plane_keep_recent_handshakes(plane, slot, counts);
+    view.slowest_us = tick_us * handshake_quantile(counts, 1);
     view.p50_us = tick_us * handshake_quantile(counts, 0.5);
     view.p90_us = tick_us * handshake_quantile(counts, 0.9);
     view.p99_us = tick_us * handshake_quantile(counts, 0.99);

@@ -315,9 +315,8 @@ static bool fetch_or_wait(struct cache_client *client, const struct lookup *look
     if (seen) {
         plan.variant = cache_object_variant(seen);
     } else if (plan.claims && lookup->other_variants) {
-        bool unused;
-        sibling = cache_lookup(worker->thread,
-                               &(struct cache_query){lookup->query.key, select_any, NULL}, &unused);
+        sibling =
+            cache_peek(worker->thread, &(struct cache_query){lookup->query.key, select_any, NULL});
         struct span text = sibling ? cache_object_variant(sibling) : span_of("", 0);
         CHECK(text.size <= sizeof(variant));
         plan.variant = span_of(memcpy(variant, text.data, text.size), text.size);
@@ -655,6 +654,9 @@ static bool flow(struct exchange *exchange)
 static void stop(struct exchange *exchange)
 {
     struct cache_client *client = client_of(exchange);
+    const enum cache_reason reason =
+        client->status.fwd == CACHE_FWD_METHOD ? CACHE_REASON_METHOD : client->status.reason;
+    exchange->stream.cache_reason = reason ? cache_reason_word(reason) : NULL;
     if (client->phase == CACHE_PHASE_FORWARDING)
         handler_forward.stop(exchange);
     else if (client->phase == CACHE_PHASE_WAITING)

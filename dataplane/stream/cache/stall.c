@@ -82,8 +82,7 @@ bool stall_confirm(struct cache_client *client)
     if (!awaits_headers(client) || !query_build(client, &query))
         return false;
     // The stale response may have been purged or evicted during the wait.
-    bool other_variants;
-    struct cache_object *object = cache_lookup(worker->thread, &query, &other_variants);
+    struct cache_object *object = cache_peek(worker->thread, &query);
     int64_t now_ms = cache_now_ms(worker);
     bool usable = object && !cache_object_is(object, CACHE_OBJECT_MARKER) &&
                   cache_serves_on_error(&client->request, stored_of(object).meta, 0, now_ms);

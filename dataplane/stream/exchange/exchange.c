@@ -50,7 +50,10 @@ void exchange_cancel(struct exchange *exchange, enum refusal reason)
         hops_restore_request(exchange);
     exchange_count(exchange);
     ensure_chain(exchange);
+    attempt_list_finish(&stream->attempts, stream->attempt, http_stream_now_ns(stream));
     filter_run_done(&exchange->filters, stream);
+    if (stream->attempts)
+        free(stream->attempts);
     if (exchange->hops.first.next)
         hops_destroy(exchange);
     if (exchange->restart)
@@ -234,6 +237,8 @@ static void resume_request(struct timer *timer, uint64_t now_ns, void *context)
     struct exchange *exchange = CONTAINER_OF(timer, struct exchange, pause_timer);
     if (exchange->stream.deadline_ns != DEADLINE_NONE)
         exchange->stream.deadline_ns += elapsed_ns(exchange->paused_ns, now_ns);
+    if (exchange->state == EXCHANGE_PAUSED && exchange->stream.times.ready_ns) // it is intended
+        exchange->stream.times.ready_ns = now_ns;
     exchange_set_state(exchange, EXCHANGE_ROUTING);
     hops_run(exchange);
 }
@@ -282,6 +287,7 @@ void exchange_start(struct exchange *exchange)
 {
     struct http_stream *stream = &exchange->stream;
     stream->times.whole_ns = http_stream_now_ns(stream);
+    stream->times.ready_ns = http_has_body(&stream->request) ? 0 : stream->times.whole_ns;
     if (acme_challenges_are_active() && acme_reply_send(exchange))
         return;
     stream->grpc = grpc_is_call(&stream->request);
@@ -317,6 +323,8 @@ bool exchange_filter_body(struct exchange *exchange, const struct body_slice *sl
 
 bool exchange_receive_body(struct exchange *exchange, const struct body_slice *slice)
 {
+    if (slice->end)
+        exchange->stream.times.ready_ns = http_stream_now_ns(&exchange->stream);
     if (exchange->restart && restart_keep_body(exchange, slice))
         return true;
     bool is_held = exchange->buffered_request && buffered_request_is_held(exchange);

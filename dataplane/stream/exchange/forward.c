@@ -196,6 +196,9 @@ void forward_init(struct exchange *exchange, struct upstream *upstream,
     upstream_init(upstream, ops, exchange->env->backends, backend, &stream->request,
                   exchange->origin);
     upstream->dispatch.deadline_ns = stream->deadline_ns;
+    upstream->dispatch.slow_ns = http_stream_slow_ns(stream);
+    upstream->dispatch.route = stream->route ? stream->route->name : NULL;
+    upstream->dispatch.attempts = &stream->attempts;
     upstream->log = stream->attempt_log;
     upstream->grpc = stream->grpc;
     upstream->client_deadline = stream->client_deadline;

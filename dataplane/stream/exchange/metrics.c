@@ -1,5 +1,58 @@
 // Counters and latencies of requests.
 #include "dataplane/stream/exchange/exchange_priv.h"
+#include "dataplane/stream/observe/recent.h"
+
+// Returns true if the client has waited too long for Weir or a server, with or without a response.
+// The upload does not count.
+static bool is_slow(const struct http_stream *stream, uint64_t responded_ns)
+{
+    uint64_t waited_ns = stream->times.ready_ns ? elapsed_ns(stream->times.ready_ns, responded_ns)
+                                                : stream->attempt->waited_ns;
+    return waited_ns > http_stream_slow_ns(stream);
+}
+
+// Records a request that has failed or was slow, unless an attempt has recorded the cause.
+static void record_failure(const struct http_stream *stream, uint64_t now_ns)
+{
+    const enum refusal refusal = (enum refusal)stream->refusal;
+    const bool is_delay = refusal == REFUSAL_NONE;
+    if (is_delay ? stream->tries > 1 || stream->attempt->waited_ns > http_stream_slow_ns(stream)
+                 : attempt_explains(stream->attempt, refusal))
+        return;
+    const bool has_begun = !is_delay && stream->status && stream->status != refusal_status(refusal);
+    const struct failure failure = {
+        .ending.cause = is_delay ? CAUSE_DELAYED : CAUSE_NONE,
+        .ending.phase = has_begun ? PHASE_BODY : PHASE_REQUEST,
+        .refusal = refusal,
+        .listener = stream->listener->name,
+        .route = stream->route ? stream->route->name : NULL,
+        .backend = stream->backend ? stream->backend->config->name : NULL,
+    };
+    recent_add_failure(stream->env->counters->recent, &failure, now_ns);
+}
+
+static void rank_request(const struct http_stream *stream, uint64_t now_ns)
+{
+    struct recent *recent = stream->env->counters->recent;
+    const uint32_t count = recent_sample_request(recent, now_ns);
+    if (count == 0)
+        return;
+    const struct http_message *request = &stream->request;
+    const struct span none = span_of("", 0);
+    const bool is_valid = stream->times.whole_ns != 0;
+    recent_add_request(recent, &stream->client_address,
+                       is_valid ? http_part(request, request->authority) : none,
+                       is_valid ? http_path(request) : none, count, now_ns);
+}
+
+static void add_latency(const struct stream_counters *counters, uint32_t slot,
+                        enum recent_latency latency, uint64_t duration_ns, uint64_t now_ns)
+{
+    struct histogram *totals =
+        latency == RECENT_WHOLE ? counters->route_whole : counters->route_first_byte;
+    histogram_add(&totals[slot].sum_ns, duration_ns);
+    recent_add_latency(counters->recent, RECENT_ROUTE, slot, latency, duration_ns, now_ns);
+}
 
 void exchange_count(const struct exchange *exchange)
 {
@@ -21,15 +74,19 @@ void exchange_count(const struct exchange *exchange)
         uint32_t slot = placement->slots[LEDGER_GRPC_BACKEND][exchange->backend];
         stats_add(&counters->backend_grpc_calls[slot][exchange->stream.grpc_status], 1);
     }
-    const struct attempt *attempt = exchange->stream.attempt;
+    const uint64_t responded_ns = times->responded_ns ? times->responded_ns : now_ns;
+    const bool was_slow = is_slow(&exchange->stream, responded_ns);
+    if (exchange->stream.refusal != REFUSAL_NONE || was_slow)
+        record_failure(&exchange->stream, now_ns);
+    if (!exchange->stream.is_fragment)
+        rank_request(&exchange->stream, now_ns);
     transport_note_server_time(exchange->stream.env->transport,
                                elapsed_ns(times->asked_ns, times->answered_ns));
-    if (times->answered_ns)
-        histogram_add(&counters->server_first_byte[attempt->last->slot].sum_ns,
-                      elapsed_ns(times->asked_ns, times->answered_ns));
     const struct config_http_route *route = exchange->stream.route;
-    if (!route)
+    if (!route) {
+        stats_add(&counters->listeners[listener].slow, was_slow);
         return;
+    }
     uint32_t slot = placement->slots[LEDGER_ROUTE][route->index];
     stats_add(&counters->route_requests[slot][class], 1);
     if (exchange->stream.cache != CACHE_RESULT_NONE) {
@@ -38,10 +95,9 @@ void exchange_count(const struct exchange *exchange)
         stats_add(&counters->cache_requests[cached][result], 1);
         stats_add(&counters->cache_sent_bytes[cached][result], exchange->stream.sent_bytes);
     }
-    if (exchange->stream.status == 0)
-        return;
-    // A local response is sent all at once.
-    histogram_add(&counters->route_first_byte[slot].sum_ns,
-                  elapsed_ns(times->began_ns, times->answered_ns ? times->answered_ns : now_ns));
-    histogram_add(&counters->route_whole[slot].sum_ns, elapsed_ns(times->began_ns, now_ns));
+    if (was_slow)
+        stats_add(&counters->route_slow[slot], 1);
+    add_latency(counters, slot, RECENT_FIRST_BYTE, elapsed_ns(times->began_ns, responded_ns),
+                now_ns);
+    add_latency(counters, slot, RECENT_WHOLE, elapsed_ns(times->began_ns, now_ns), now_ns);
 }

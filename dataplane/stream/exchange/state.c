@@ -21,6 +21,8 @@ void exchange_set_state(struct exchange *exchange, enum exchange_state state)
     if (exchange->state == EXCHANGE_PAUSED || exchange->state == EXCHANGE_WAITING)
         timer_cancel(transport_timers(exchange->stream.env->transport), &exchange->pause_timer);
     exchange->state = (uint8_t)state;
+    if (exchange_has_responded(exchange) && !exchange->stream.times.responded_ns)
+        exchange->stream.times.responded_ns = http_stream_now_ns(&exchange->stream);
 }
 
 const char *exchange_state(const struct exchange *exchange)

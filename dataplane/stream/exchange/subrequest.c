@@ -103,7 +103,8 @@ static void init_upstream(struct subrequest *subrequest, const struct upstream_o
 
 static void use_copies(struct subrequest *subrequest)
 {
-    subrequest->upstream.log = NULL; // it ends with the parent
+    subrequest->upstream.log = NULL; // these two end with the parent
+    subrequest->upstream.dispatch.attempts = NULL;
     upstream_rebind(&subrequest->upstream,
                     subrequest->sent ? subrequest->sent : &subrequest->request,
                     &subrequest->origin);

@@ -84,10 +84,13 @@ static void done(struct http_stream *stream, void *state)
         [ACCESS_BACKEND] = span_of_string(stream->backend ? stream->backend->config->name : NULL),
         [ACCESS_SERVER] = span_of_string(server ? server->config->name : NULL),
         [ACCESS_RATE_LIMIT] = span_of_string(stream->rate_limit.name),
+        [ACCESS_CACHE_REASON] = span_of_string(stream->cache_reason),
         [ACCESS_USER] = identity_user(stream->identity),
         [ACCESS_AUTHENTICATION] = span_of_string(stream->authentication.result),
     };
     describe_request(stream, texts);
+    if (stream->refusal != REFUSAL_NONE || stream->attempts)
+        attempt_describe(stream->attempt, (enum refusal)stream->refusal, stream->attempts, texts);
     char trace_id[TRACE_ID_TEXT_SIZE];
     if (stream->tracing.context) {
         trace_id_format(stream->tracing.context->trace_id, trace_id);

@@ -68,6 +68,9 @@ struct http_stream_times {
     uint64_t asked_ns;     // start of the last attempt
     uint64_t connected_ns; // new connection of the last attempt
     uint64_t answered_ns;  // response headers from the server
+    // Since when the client has waited for Weir. It is 0 while the request's body is incomplete.
+    uint64_t ready_ns;
+    uint64_t responded_ns; // response headers to the client
 };
 
 struct http_stream {
@@ -95,6 +98,8 @@ struct http_stream {
     struct filter_mark *marks;        // the latest, or NULL
     struct identity *identity;        // one reference; NULL: the client is not authenticated
     struct attempt_log *attempt_log;  // NULL: attempts are not recorded
+    char *attempts;                   // owned: see attempt_list_add()
+    const char *cache_reason;         // static: why the response was not cached, or NULL
     const struct receipts *receipts;  // from an older configuration, or NULL
 
 #define STREAM_FACTS(name) struct name##_facts name;
@@ -139,6 +144,12 @@ static inline uint64_t http_max_body_bytes(const struct config_listener *listene
                                            const struct config_http_route *route)
 {
     return route && route->body_bytes ? route->body_bytes : listener->limits.body_bytes;
+}
+
+// Returns the longest wait for a response that is not slow.
+static inline uint64_t http_stream_slow_ns(const struct http_stream *stream)
+{
+    return stream->route && stream->route->slow_ns ? stream->route->slow_ns : CONFIG_SLOW_NS;
 }
 
 // Returns the request with the method and the target that the client sent.

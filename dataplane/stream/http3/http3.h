@@ -44,8 +44,8 @@ struct http3_ops {
     void (*reset)(void *request, enum refusal reason);
     // A stream has failed before `headers` was called for it.
     void (*rejected)(void *client, enum refusal reason);
-    // The connection is closed, and all its streams are released.
-    void (*ended)(void *client, enum refusal reason);
+    // The connection is closed, and all its streams are released. `failure` explains REFUSAL_TLS.
+    void (*ended)(void *client, enum refusal reason, struct connection_failure failure);
 };
 
 struct http3_options {

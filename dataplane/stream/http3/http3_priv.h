@@ -153,8 +153,9 @@ struct http3_session {
     bool moved;       // data was acknowledged since the last tick
     bool sends_small; // only packets of the minimum size, since larger ones seemed to vanish
     bool closing, closes_silently;
-    uint8_t reason; // enum refusal
-    uint8_t drain;  // enum drain_step
+    struct connection_failure failure; // of the handshake
+    uint8_t reason;                    // enum refusal
+    uint8_t drain;                     // enum drain_step
     ngtcp2_ccerr error;
 
     struct timer timer;

@@ -150,10 +150,20 @@ int ngtcp2_err_is_fatal(int liberr)
     return liberr < NGTCP2_ERR_FATAL || liberr == NGTCP2_ERR_CONNECTION_ID_LIMIT;
 }
 
+static const char *handshake_detail(struct http3_session *session, int error)
+{
+    if (error != NGTCP2_ERR_CRYPTO)
+        return error == NGTCP2_ERR_DRAINING ? "connection closed" : "timed out";
+    const char *alert = gnutls_alert_get_strname(ngtcp2_conn_get_tls_alert(session->quic));
+    return alert ? alert : "unknown";
+}
+
 int session_fail_quic(struct http3_session *session, int error)
 {
     if (session->closing)
         return NGTCP2_ERR_CALLBACK_FAILURE;
+    if (reason_of(session, error) == REFUSAL_TLS && !session->failure.detail)
+        session->failure.detail = handshake_detail(session, error);
     session_fail(session, 0, reason_of(session, error));
     if (error == NGTCP2_ERR_CRYPTO)
         ngtcp2_ccerr_set_tls_alert(&session->error, ngtcp2_conn_get_tls_alert(session->quic), NULL,
@@ -209,7 +219,7 @@ static void end_session(struct http3_session *session)
         quic_stream_close(stream);
     quic_streams_deliver(session);
     CHECK(!session->streams);
-    worker->options.ops->ended(session->client, (enum refusal)session->reason);
+    worker->options.ops->ended(session->client, (enum refusal)session->reason, session->failure);
     worker->handshake_count -= !session->http;
     stats_set(&worker->options.counts->connections, --worker->session_count);
     timer_cancel(transport_timers(worker->transport), &session->timer);

@@ -248,7 +248,9 @@ static int verify_client(gnutls_session_t handshake)
     for (unsigned i = 0; i < count; i++)
         chain[i] = span_of(ders[i].data, ders[i].size);
     tls_client_destroy(session->certificate);
-    session->certificate = tls_verify_client(session->tls->context, chain, count);
+    session->certificate =
+        tls_verify_client(session->tls->context, chain, count, &session->failure.detail);
+    session->failure.refused_certificate = session->failure.detail != NULL;
     return session->certificate == NULL;
 }
 

@@ -41,12 +41,17 @@
     X(ACCESS_FIELD_GRPC_STATUS, "grpc_status")  \
     X(ACCESS_FIELD_HTTP_VERSION, "http_version")
 
-#define ACCESS_TEXT_MAX 256u // bytes of a text, unless it has its own limit; a longer one is cut
+#define ACCESS_TEXT_MAX     256u // bytes at which a text is cut, unless it has its own limit
+#define ACCESS_ATTEMPTS_MAX 2048U
 
 // Texts that follow those fields, and that the JSON record omits if they are empty. A row defines
 // ACCESS_FIELD_NAME and ACCESS_NAME. X(NAME, name, size limit, whether the text is JSON already)
-#define ACCESS_OPTIONAL_LIST(X)             \
-    X(USER, "user", ACCESS_TEXT_MAX, false) \
+#define ACCESS_OPTIONAL_LIST(X)                        \
+    X(USER, "user", ACCESS_TEXT_MAX, false)            \
+    X(PARTY, "party", 16, false)                       \
+    X(DETAIL, "detail", ACCESS_TEXT_MAX, false)        \
+    X(ATTEMPTS, "attempts", ACCESS_ATTEMPTS_MAX, true) \
+    X(CACHE_REASON, "cache_reason", 32, false)         \
     FEATURE_LOG_FIELDS(X)
 
 #define ACCESS_FIELD_ENUMERATOR(field, name)           field,

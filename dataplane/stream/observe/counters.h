@@ -9,7 +9,7 @@
 #include "dataplane/resilience/outcome.h"
 #include "dataplane/stream/http/grpc.h"
 #include "dataplane/stream/observe/cache_result.h"
-#include "dataplane/stream/observe/refusal.h"
+#include "dataplane/stream/observe/cause.h"
 
 #define OUTCOMES (OUTCOME_ABANDONED + 1)
 
@@ -61,12 +61,19 @@ enum ledger_kind {
       STATS_COUNTER, LEDGER_LISTENER_SLOTS, "Bytes sent to clients, before encryption.")           \
     X(STREAM_LISTENER_DENIED, LEDGER_LISTENER, 1, true, "weir_listener_denied_total",              \
       STATS_COUNTER, LEDGER_LISTENER_SLOTS, "Client connections denied by an access rule.")        \
+    X(STREAM_LISTENER_SLOW, LEDGER_LISTENER, 1, true, "weir_listener_slow_requests_total",         \
+      STATS_COUNTER, LEDGER_LISTENER_SLOTS, "Slow requests that matched no route.")                \
+    X(STREAM_LISTENER_CERTIFICATES, LEDGER_LISTENER, 1, true,                                      \
+      "weir_listener_refused_certificates_total", STATS_COUNTER, LEDGER_LISTENER_SLOTS,            \
+      "Client certificates that failed the verification.")                                         \
     X(STREAM_LISTENER_REQUESTS, LEDGER_LISTENER, STATUS_CLASSES, false,                            \
       "weir_listener_requests_total", STATS_COUNTER, STATUS_CLASSES *LEDGER_LISTENER_SLOTS,        \
       "Completed requests, by response status class.")                                             \
     X(STREAM_ROUTE_REQUESTS, LEDGER_ROUTE, STATUS_CLASSES, false, "weir_route_requests_total",     \
       STATS_COUNTER, STATUS_CLASSES *LEDGER_ROUTE_SLOTS,                                           \
       "Completed requests of a route, by response status class.")                                  \
+    X(STREAM_ROUTE_SLOW, LEDGER_ROUTE, 1, false, "weir_route_slow_requests_total", STATS_COUNTER,  \
+      LEDGER_ROUTE_SLOTS, "Requests whose client waited for longer than slow-threshold.")          \
     X(STREAM_ROUTE_FIRST_BYTE, LEDGER_ROUTE, 1, false, "weir_route_first_byte_seconds",            \
       STATS_HISTOGRAM, LEDGER_ROUTE_SLOTS,                                                         \
       "Time from the first byte of a request to the first byte of its response.")                  \
@@ -94,7 +101,9 @@ enum ledger_kind {
       STATS_GAUGE, LEDGER_BACKEND_SLOTS,                                                           \
       "Workers in panic mode, which also use unhealthy servers.")                                  \
     X(STREAM_BACKEND_DOWN, LEDGER_BACKEND, 1, false, "weir_backend_down_servers", STATS_GAUGE,     \
-      LEDGER_BACKEND_SLOTS, "Servers that fail their health checks, not counting drained ones.")   \
+      LEDGER_BACKEND_SLOTS, "Servers in the state down.")                                          \
+    X(STREAM_BACKEND_STATE, LEDGER_KINDS, 1, false, "weir_backend_state", STATS_GAUGE,             \
+      LEDGER_BACKEND_SLOTS, "1 for the state in weirctl show backends.")                           \
     X(STREAM_BACKEND_MIRRORED, LEDGER_BACKEND, MIRROR_RESULTS, false,                              \
       "weir_backend_mirrored_total", STATS_COUNTER, MIRROR_RESULTS *LEDGER_BACKEND_SLOTS,          \
       "Requests that were to be mirrored to a backend, by result.")                                \
@@ -117,6 +126,10 @@ enum ledger_kind {
       LEDGER_SERVER_SLOTS, "Encoded reason and time of an open breaker, for weirctl.")             \
     X(STREAM_SERVER_WARM, LEDGER_KINDS, 1, true, "weir_server_warm", STATS_GAUGE,                  \
       LEDGER_SERVER_SLOTS, "Unix time in ms at which slow start ends, for weirctl.")               \
+    X(STREAM_SERVER_STATE, LEDGER_KINDS, 1, false, "weir_server_state", STATS_GAUGE,               \
+      LEDGER_SERVER_SLOTS, "1 for the state in weirctl show servers.")                             \
+    X(STREAM_SERVER_CHANGES, LEDGER_SERVER, 1, false, "weir_server_state_changes_total",           \
+      STATS_COUNTER, LEDGER_SERVER_SLOTS, "Changes of weir_server_state.")                         \
     X(STREAM_SERVER_IDLE, LEDGER_SERVER, 1, false, "weir_server_idle_connections", STATS_GAUGE,    \
       LEDGER_SERVER_SLOTS, "Idle keep-alive connections to a server.")                             \
     X(STREAM_SERVER_UNASKED, LEDGER_SERVER, 1, false, "weir_server_unasked_total", STATS_COUNTER,  \
@@ -125,10 +138,10 @@ enum ledger_kind {
       STATS_COUNTER, OUTCOMES *LEDGER_SERVER_SLOTS, "Requests sent to a server, by outcome.")      \
     X(STREAM_SERVER_FIRST_BYTE, LEDGER_SERVER, 1, false, "weir_server_first_byte_seconds",         \
       STATS_HISTOGRAM, LEDGER_SERVER_SLOTS,                                                        \
-      "Time from selecting a server to its response's first byte, including connecting.")          \
+      "Time that Weir waited for a server's response, including connecting.")                      \
     X(STREAM_SERVER_WHOLE, LEDGER_SERVER, 1, false, "weir_server_duration_seconds",                \
       STATS_HISTOGRAM, LEDGER_SERVER_SLOTS,                                                        \
-      "Time from selecting a server to its response's last byte.")                                 \
+      "The same until the response's last byte, without waits for the client.")                    \
     X(STREAM_CERTIFICATE_EXPIRY, LEDGER_CERTIFICATE, 1, false,                                     \
       "weir_certificate_expiry_timestamp_seconds", STATS_GAUGE, LEDGER_CERTIFICATE_SLOTS,          \
       "Unix time at which a loaded certificate, or another one in its chain, expires.")            \
@@ -176,6 +189,8 @@ enum ledger_kind {
       "Times that objects were not written because the disk tier's queue was full.")               \
     X(STREAM_REFUSALS, LEDGER_KINDS, 1, false, "weir_refused_requests_total", STATS_COUNTER,       \
       REFUSALS, "Requests and connections that Weir rejected or that failed, by error reason.")    \
+    X(STREAM_CAUSES, LEDGER_KINDS, 1, false, "weir_failed_attempts_total", STATS_COUNTER, CAUSES,  \
+      "Attempts at a server that failed, by cause, even if a retry succeeded.")                    \
     X(STREAM_CONNECTIONS, LEDGER_KINDS, 1, false, "weir_stream_connections", STATS_GAUGE, 1,       \
       "Open connections, to clients and to servers.")                                              \
     X(STREAM_ACCEPTED, LEDGER_KINDS, 1, true, "weir_stream_accepted_total", STATS_COUNTER, 1,      \
@@ -221,7 +236,8 @@ enum stream_counter {
 
 // Rows of slots, in the order above. Fields without a name fill a row up.
 struct listener_counts {
-    uint64_t connections, accepted, refused, received_bytes, sent_bytes, denied, : 64, : 64;
+    uint64_t connections, accepted, refused, received_bytes, sent_bytes, denied, slow;
+    uint64_t refused_certificates;
 };
 
 struct backend_counts {
@@ -249,6 +265,7 @@ struct buffering_counts {
 };
 
 struct access_queue;
+struct recent;
 
 #define METRIC_SETS_MAX 32U
 #define METRIC_ROWS_MAX 8U // of one set. A family starts a row, unless it is `beside`
@@ -258,6 +275,7 @@ struct stream_counters {
     struct listener_counts *listeners;
     uint64_t (*listener_requests)[STATUS_CLASSES];
     uint64_t (*route_requests)[STATUS_CLASSES];
+    uint64_t *route_slow;
     struct histogram *route_first_byte, *route_whole;
     struct backend_counts *backends;
     uint64_t *backend_panics;
@@ -270,17 +288,19 @@ struct stream_counters {
     uint64_t (*cache_requests)[CACHE_RESULTS], (*cache_sent_bytes)[CACHE_RESULTS];
     uint64_t *cache_refreshes, *cache_deferred, *cache_wait_timeouts;
     uint64_t *refusals; // by enum refusal
+    uint64_t *causes;   // by enum cause
     struct buffering_counts *buffering;
     struct transport_counts *transport;
     struct worker_counts *worker;
     void *sets[METRIC_SETS_MAX][METRIC_ROWS_MAX]; // the slots of each struct metric_set, by row
     uint32_t writer;                              // the worker's index
     struct access_queue *log;                     // to the access log
+    struct recent *recent;
 };
 
 extern const struct stats_family stream_counter_families[STREAM_COUNTERS];
 
-// `log` and `sets` stay NULL.
+// `log`, `recent` and `sets` stay NULL.
 struct stream_counters stream_counters_of(struct stats *stats, uint32_t worker);
 
 // Why a server or a backend gets nothing, and since when, as one number that cannot be read half.

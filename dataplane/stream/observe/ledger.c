@@ -7,6 +7,8 @@
 #include "base/check.h"
 #include "base/config/model/listeners.h"
 #include "base/containers/registry.h"
+#include "base/hash/random.h"
+#include "dataplane/stream/observe/recent.h"
 
 static const uint32_t slots_of[LEDGER_KINDS] = {
     [LEDGER_LISTENER] = LEDGER_LISTENER_SLOTS,       [LEDGER_ROUTE] = LEDGER_ROUTE_SLOTS,
@@ -31,11 +33,12 @@ struct ledger {
     struct stats_reader *reader;
     uint32_t writers;
     struct registry *registries[LEDGER_ALL_KINDS];
-    uint32_t *uses[LEDGER_ALL_KINDS];     // by slot: placements that have it
-    struct placement *placements;         // all that are held by somebody, or were
-    _Atomic bool *drained;                // by a server's slot
-    _Atomic struct active_server *active; // by a backend's slot
-    struct health_table health;           //
+    uint32_t *uses[LEDGER_ALL_KINDS];                    // by slot: placements that have it
+    struct placement *placements;                        // all that are held by somebody, or were
+    _Atomic bool *drained;                               // by a server's slot
+    _Atomic struct active_server *active;                // by a backend's slot
+    struct health_table health;                          //
+    struct recent *recents[CONFIG_STREAM_CORES_MAX + 1]; // owned; by worker, and then NULL
 };
 
 // Which family has which instances of what.
@@ -110,6 +113,11 @@ static void label_others(struct ledger *ledger)
         snprintf(label, sizeof(label), "reason=\"%s\"", refusal_name((enum refusal)i));
         stats_set_label(ledger->stats, STREAM_REFUSALS, i, label);
     }
+    for (uint32_t i = CAUSE_NONE + 1; i < CAUSES; i++) {
+        snprintf(label, sizeof(label), "cause=\"%s\"", cause_name((enum cause)i));
+        if (!cause_is_delay((enum cause)i))
+            stats_set_label(ledger->stats, STREAM_CAUSES, i, label);
+    }
     for (size_t family = STREAM_CONNECTIONS; family < ledger->family_count; family++) {
         if (ledger->families[family].capacity == 1)
             stats_set_label(ledger->stats, family, 0, "plane=\"stream\"");
@@ -163,6 +171,8 @@ enum error ledger_create(uint32_t workers, const struct metric_set sets[static M
         error = made->uses[kind] ? registry_create(slots[kind] - 1, &made->registries[kind])
                                  : ERROR_NO_MEMORY;
     }
+    for (uint32_t i = 0; !error && i < workers; i++)
+        error = (made->recents[i] = recent_create(random_os_u64())) ? ERROR_NONE : ERROR_NO_MEMORY;
     if (!error)
         error = stats_create(made->families, made->family_count, made->writers, &made->stats);
     if (!error)
@@ -196,6 +206,8 @@ void ledger_destroy(struct ledger *ledger)
         registry_destroy(ledger->registries[kind]);
         free(ledger->uses[kind]);
     }
+    for (struct recent **recent = ledger->recents; *recent; recent++)
+        recent_destroy(*recent);
     stats_reader_close(ledger->reader);
     stats_destroy(ledger->stats);
     health_table_fini(&ledger->health);
@@ -212,6 +224,7 @@ size_t ledger_family(const struct ledger *ledger, uint32_t set)
 struct stream_counters ledger_counters(struct ledger *ledger, uint32_t writer)
 {
     struct stream_counters counters = stream_counters_of(ledger->stats, writer);
+    counters.recent = ledger->recents[writer];
     for (uint32_t s = 0; s < METRIC_SETS_MAX; s++) {
         for (uint32_t i = 0, row = 0; i < ledger->sets[s].family_count; i++) {
             if (ledger->sets[s].families[i].beside)
@@ -248,6 +261,9 @@ static void give_back(struct ledger *ledger, const struct placement *placement)
                 continue;
             label_slot(ledger, kind, slot, NULL);
             registry_release(ledger->registries[kind], slot);
+            for (struct recent **recent = ledger->recents;
+                 *recent && (kind == LEDGER_ROUTE || kind == LEDGER_SERVER); recent++)
+                recent_forget(*recent, kind == LEDGER_ROUTE ? RECENT_ROUTE : RECENT_SERVER, slot);
             if (kind == LEDGER_BACKEND)
                 ledger->active[slot] = (struct active_server){0};
             if (kind != LEDGER_SERVER)

@@ -3,8 +3,11 @@ observe_lib = static_library('observe',
   'access_log.c',
   'access_record.c',
   'access_topic.c',
+  'cause.c',
   'counters.c',
   'ledger.c',
+  'ranking.c',
+  'recent.c',
   'refusal.c',
   include_directories: root, dependencies: [http_dep, config_dep, resilience_dep, kafka_dep])
 observe_dep = declare_dependency(

@@ -229,8 +229,15 @@ bool client_keep_fields(const struct client *client, struct http_message *reques
 
 void client_observe(const struct client *client, enum refusal refusal)
 {
+    client_observe_failure(client, refusal, (struct connection_failure){.detail = NULL});
+}
+
+void client_observe_failure(const struct client *client, enum refusal refusal,
+                            struct connection_failure failure)
+{
     observe_connection(client->listener,
                        &(struct connection_record){.refusal = refusal,
+                                                   .failure = failure,
                                                    .terms = client->terms,
                                                    .client = client->origin.address,
                                                    .port = client->origin.port,

@@ -99,6 +99,8 @@ bool client_keep_fields(const struct client *client, struct http_message *reques
                         struct request_fields *space, bool has_more);
 // Counts and logs a failure that belongs to no request.
 void client_observe(const struct client *client, enum refusal refusal);
+void client_observe_failure(const struct client *client, enum refusal refusal,
+                            struct connection_failure failure);
 // `original` receives a copy of the path, if one is needed.
 enum refusal client_normalize_path(const struct client *client, struct http_stream *stream,
                                    struct piece *original);

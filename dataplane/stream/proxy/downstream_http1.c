@@ -692,7 +692,7 @@ static void failed(struct connection *connection, enum connection_fault fault)
     const char *version = tls_version(connection);
     // Whoever breaks it off may have come to see whether somebody listens.
     if (version && !*version && fault != CONNECTION_RESET)
-        client_observe(client, REFUSAL_TLS);
+        client_observe_failure(client, REFUSAL_TLS, connection_failure_of(connection, fault));
     abort_client(client, fault == CONNECTION_NO_RESOURCES ? REFUSAL_NO_MEMORY : REFUSAL_CLIENT_GONE,
                  true);
 }
@@ -761,7 +761,7 @@ static bool show(const struct client *client, struct proxy_client_view *view)
         return true;
     const struct http_stream *stream = &client->stream->exchange.stream;
     view->request_age_ns = now_of(client) - stream->times.began_ns;
-    show_names(view, route_name(stream->route), stream->backend, stream->attempt->server);
+    show_request(view, stream);
     return true;
 }
 

@@ -263,10 +263,12 @@ static void stream_rejected(void *client, enum refusal reason)
     client_observe(client, reason);
 }
 
-static void session_ended(void *client, enum refusal reason)
+static void session_ended(void *client, enum refusal reason, struct connection_failure failure)
 {
+    if (failure.detail)
+        tls_log_client_failure(&((struct client *)client)->origin.address, NULL, failure.detail);
     if (reason != REFUSAL_NONE)
-        client_observe(client, reason);
+        client_observe_failure(client, reason, failure);
     client_free(client);
 }
 

@@ -396,5 +396,5 @@ void mux_request_show(const struct mux_request *request, struct proxy_client_vie
         return;
     const struct http_stream *stream = &request->exchange.stream;
     view->request_age_ns = now_of(request->client) - stream->times.began_ns;
-    show_names(view, route_name(stream->route), stream->backend, stream->attempt->server);
+    show_request(view, stream);
 }

@@ -27,12 +27,17 @@ void preread_observe(const struct preread *preread, struct connection_record rec
 }
 
 // A client that sent nothing, such as a health check, is neither counted nor logged.
-void preread_refuse(struct preread *preread, enum refusal refusal, const char *name)
+static void end(struct preread *preread, struct connection_record record)
 {
     if (preread->received.buffer || preread->has_tls)
-        preread_observe(preread, (struct connection_record){.refusal = refusal, .name = name});
+        preread_observe(preread, record);
     connection_close(preread->connection, true);
     preread_free(preread);
+}
+
+void preread_refuse(struct preread *preread, enum refusal refusal, const char *name)
+{
+    end(preread, (struct connection_record){.refusal = refusal, .name = name});
 }
 
 void preread_unread(struct preread *preread, uint32_t taken)
@@ -107,8 +112,10 @@ static void finished(struct connection *connection)
 
 static void failed(struct connection *connection, enum connection_fault fault)
 {
-    preread_refuse(connection->context,
-                   fault == CONNECTION_BROKEN ? REFUSAL_TLS : REFUSAL_CLIENT_GONE, NULL);
+    end(connection->context,
+        (struct connection_record){.refusal = fault == CONNECTION_BROKEN ? REFUSAL_TLS
+                                                                         : REFUSAL_CLIENT_GONE,
+                                   .failure = connection_failure_of(connection, fault)});
 }
 
 static void expired(struct connection *connection)

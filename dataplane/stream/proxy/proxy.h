@@ -96,15 +96,17 @@ uint64_t proxy_reset_connections(struct proxy *proxy, const char *backend, const
 // A client's connection as people see it.
 struct proxy_client_view {
     struct ip_address client;
-    uint16_t port;                       // 0: a Unix socket, where clients have no address
-    const char *state;                   // a word of docs/reference/weirctl.md
-    const char *tls;                     // "1.2", "1.3", "passed"; NULL: none, or not yet
-    const char *http;                    // "1", "2" or "3"; NULL: no HTTP, or not yet known
-    uint32_t streams;                    // requests in progress
-    char listener[CONFIG_NAME_SIZE];     //
-    char route[CONFIG_NAME_SIZE];        // of the request that is under way; empty: none
-    char backend[CONFIG_NAME_SIZE];      //
-    char server[CONFIG_NAME_SIZE];       //
+    uint16_t port;                   // 0: a Unix socket, where clients have no address
+    const char *state;               // a word of docs/reference/weirctl.md
+    const char *tls;                 // "1.2", "1.3", "passed"; NULL: none, or not yet
+    const char *http;                // "1", "2" or "3"; NULL: no HTTP, or not yet known
+    uint32_t streams;                // requests in progress
+    char listener[CONFIG_NAME_SIZE]; //
+    char route[CONFIG_NAME_SIZE];    // of the request that is under way; empty: none
+    char backend[CONFIG_NAME_SIZE];  //
+    char server[CONFIG_NAME_SIZE];   //
+    char path[128];                  // cut, and without the query
+    char id[65];
     uint64_t age_ns, request_age_ns;     // UINT64_MAX: no request is under way
     uint64_t requests;                   // that began
     uint64_t received_bytes, sent_bytes; // without TLS

@@ -266,10 +266,11 @@ struct connection_record {
     const char *rate_limit; // that refused it; NULL: none
     const char *route;      // its name; NULL: none
     const struct backend *backend;
-    const struct server *server;     // tried last
-    const struct identity *identity; // of the request that was upgraded; NULL: none
-    const char *authentication;      // as in struct http_stream
-    uint32_t tries;
+    const struct attempt *attempt;     // the servers that were tried; NULL: none
+    const char *attempts;              // see attempt_list_add()
+    struct connection_failure failure; // of the client's TLS
+    const struct identity *identity;   // of the request that was upgraded; NULL: none
+    const char *authentication;        // as in struct http_stream
     struct login_names login;
     bool encrypted; // read only if the protocol negotiates TLS
 };
@@ -293,6 +294,9 @@ bool tunnel_show(const struct proxy *proxy, uint32_t number, struct proxy_client
 // Fills in the listener and the TLS version, and the state during a handshake.
 void show_listener(struct proxy_client_view *view, const struct proxy_listener *listener,
                    const struct connection *connection);
+// Fills in what describes the current request. It gives that an ID, which its log line then has
+// too.
+void show_request(struct proxy_client_view *view, const struct http_stream *stream);
 // Fills in the names of what has its request. Each may be NULL.
 void show_names(struct proxy_client_view *view, const char *route, const struct backend *backend,
                 const struct server *server);

@@ -8,7 +8,9 @@ static struct relay_side *other(struct relay_side *side)
     return &relay->sides[side == &relay->sides[0]];
 }
 
-static void end(struct relay_side *side, enum relay_end how, enum connection_fault fault)
+static const struct connection_failure no_failure;
+
+static void end(struct relay_side *side, enum relay_end how, struct connection_failure failure)
 {
     struct relay *relay = side->relay;
     for (uint32_t i = 0; i < 2; i++) {
@@ -20,12 +22,12 @@ static void end(struct relay_side *side, enum relay_end how, enum connection_fau
             connection_close(it->connection, how == RELAY_IDLE);
         it->connection = NULL;
     }
-    relay->ended(relay, how, (uint32_t)(side - relay->sides), fault);
+    relay->ended(relay, how, (uint32_t)(side - relay->sides), failure);
 }
 
 void relay_abort(struct relay *relay)
 {
-    end(&relay->sides[0], RELAY_IDLE, CONNECTION_REFUSED);
+    end(&relay->sides[0], RELAY_IDLE, no_failure);
 }
 
 static void put_off(struct relay *relay)
@@ -72,14 +74,14 @@ static void finished(struct connection *connection)
     struct relay_side *side = connection->context;
     side->finished = true;
     if (other(side)->finished)
-        end(side, RELAY_FINISHED, (enum connection_fault)0);
+        end(side, RELAY_FINISHED, no_failure);
     else
         connection_finish(other(side)->connection);
 }
 
 static void failed(struct connection *connection, enum connection_fault fault)
 {
-    end(connection->context, RELAY_FAILED, fault);
+    end(connection->context, RELAY_FAILED, connection_failure_of(connection, fault));
 }
 
 static void expired(struct connection *connection)
@@ -89,7 +91,7 @@ static void expired(struct connection *connection)
     if (connection_progresses(other(side)->connection) || goes_on)
         put_off(side->relay);
     else
-        end(side, RELAY_IDLE, (enum connection_fault)0);
+        end(side, RELAY_IDLE, no_failure);
 }
 
 static const struct connection_user relay_user = {

@@ -28,7 +28,8 @@ struct relay {
     uint64_t idle_ns;                      // 0: for ever
     struct listener_counts *const *counts; // of bytes; the client's listener may become another one
     // Both connections are given up already.
-    void (*ended)(struct relay *relay, enum relay_end how, uint32_t side, enum connection_fault);
+    void (*ended)(struct relay *relay, enum relay_end how, uint32_t side,
+                  struct connection_failure failure);
     struct relay_side sides[2];
 };
 

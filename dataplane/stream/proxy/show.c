@@ -23,6 +23,18 @@ void show_names(struct proxy_client_view *view, const char *route, const struct 
         copy_name(view->server, server->config->name);
 }
 
+void show_request(struct proxy_client_view *view, const struct http_stream *stream)
+{
+    show_names(view, route_name(stream->route), stream->backend, stream->attempt->server);
+    if (!stream->times.whole_ns)
+        return;
+    const struct span path = http_path(http_stream_original(stream));
+    const struct span id = http_stream_error_id((struct http_stream *)(uintptr_t)stream);
+    snprintf(view->path, sizeof(view->path), "%.*s", (int)path.size, (const char *)path.data);
+    snprintf(view->id, sizeof(view->id), "%.*s", (int)id.size,
+             id.size ? (const char *)id.data : "");
+}
+
 void show_listener(struct proxy_client_view *view, const struct proxy_listener *listener,
                    const struct connection *connection)
 {

@@ -29,6 +29,7 @@ struct tunnel {
     uint8_t refusal;                           // enum refusal, if no server was found
     bool has_closed, was_reset;                // the client, while it had no server
     char rate_limit[CONFIG_NAME_SIZE];         // that refused it, or in a dry run would have
+    char *attempts;                            // owned: see attempt_list_add()
     struct receipts *receipts;                 // owned; NULL: it has not been routed again
     const struct config_listener *admitted_by; // of `generation`, until the tunnel is established
     struct rate_limit_held held;
@@ -69,7 +70,8 @@ static enum refusal refusal_of(const struct tunnel *tunnel, enum relay_end how, 
                                         : REFUSAL_CLIENT_GONE;
 }
 
-static void observe(const struct tunnel *tunnel, enum refusal refusal)
+static void observe(const struct tunnel *tunnel, enum refusal refusal,
+                    struct connection_failure failure)
 {
     const struct attempt *attempt = &tunnel->dispatch.attempt;
     const struct tunnel_session *session = tunnel->session;
@@ -92,23 +94,33 @@ static void observe(const struct tunnel *tunnel, enum refusal refusal)
             .identity = tunnel->identity,
             .authentication = tunnel->authentication,
             .backend = tunnel->dispatch.backend,
-            .server = attempt->last,
-            .tries = attempt->tries,
+            .attempt = attempt,
+            .attempts = tunnel->attempts,
+            .failure = refusal == REFUSAL_TLS ? failure : (struct connection_failure){0},
             .login = session ? session->names : (struct login_names){.items[0].text = NULL},
             .encrypted = session && session->client_has_tls,
         });
 }
 
 static void ended(struct relay *relay, enum relay_end how, uint32_t side,
-                  enum connection_fault fault)
+                  struct connection_failure failure)
 {
     struct tunnel *tunnel = (struct tunnel *)relay;
     struct proxy *proxy = tunnel->proxy;
-    bool blame = how == RELAY_FAILED && side == 1 && fault != CONNECTION_NO_RESOURCES;
-    observe(tunnel, refusal_of(tunnel, how, side, fault));
-    dispatch_end_attempt(&tunnel->dispatch, !tunnel->dispatch.attempt.answered ? OUTCOME_ABANDONED
-                                            : blame                            ? OUTCOME_RESET
-                                                                               : OUTCOME_SUCCESS);
+    struct attempt *attempt = &tunnel->dispatch.attempt;
+    bool blame = how == RELAY_FAILED && side == 1 && failure.fault != CONNECTION_NO_RESOURCES;
+    if (blame && attempt->server) {
+        const struct ending ending = server_judge_failure(attempt->server, failure);
+        attempt->ending.cause = ending.cause;
+        attempt->ending.detail = ending.detail;
+    }
+    tunnel->dispatch.route = tunnel->route;
+    dispatch_end_attempt(&tunnel->dispatch, !attempt->answered ? OUTCOME_ABANDONED
+                                            : blame            ? OUTCOME_RESET
+                                                               : OUTCOME_SUCCESS);
+    attempt_list_finish(&tunnel->attempts, attempt, transport_now_ns(proxy->transport));
+    observe(tunnel, refusal_of(tunnel, how, side, failure.fault), failure);
+    free(tunnel->attempts);
     dispatch_fini(&tunnel->dispatch);
     rate_limiter_release(&tunnel->held);
     free(tunnel->receipts);
@@ -170,15 +182,16 @@ static void connected(struct connection *member)
     struct tunnel *tunnel = member->context;
     tunnel->connected_ns = transport_now_ns(tunnel->proxy->transport);
     backend_connected(&tunnel->dispatch.attempt, tunnel->connected_ns);
-    backend_answered(&tunnel->dispatch.attempt, OUTCOME_SUCCESS, &tunnel->proxy->random,
-                     tunnel->connected_ns);
+    dispatch_answered(&tunnel->dispatch, OUTCOME_SUCCESS, 0);
     dispatch_serve_queue(tunnel->dispatch.backend, tunnel->connected_ns);
     start_relay(tunnel, member);
 }
 
-static void give_up_server(struct connection *member, enum outcome outcome)
+static void give_up_server(struct connection *member, struct ending ending)
 {
     struct tunnel *tunnel = member->context;
+    const enum outcome outcome = cause_outcome((enum cause)ending.cause, false);
+    tunnel->dispatch.attempt.ending = ending;
     connection_close(member, true);
     tunnel->member = NULL;
     dispatch_end_attempt(&tunnel->dispatch, outcome);
@@ -188,17 +201,13 @@ static void give_up_server(struct connection *member, enum outcome outcome)
 static void refused(struct connection *member, enum connection_fault fault)
 {
     struct tunnel *tunnel = member->context;
-    bool by_tls = server_report_tls_failure(tunnel->dispatch.attempt.server, member, fault) ||
-                  (tunnel->session && fault == CONNECTION_BROKEN);
-    if (attempt_note_shortage(&tunnel->dispatch.attempt, fault))
-        give_up_server(member, OUTCOME_ABANDONED);
-    else
-        give_up_server(member, by_tls ? OUTCOME_RESET : OUTCOME_REFUSED);
+    give_up_server(member, server_judge_failure(tunnel->dispatch.attempt.server,
+                                                connection_failure_of(member, fault)));
 }
 
 static void timed_out(struct connection *member)
 {
-    give_up_server(member, OUTCOME_TIMEOUT);
+    give_up_server(member, server_judge_timeout(member));
 }
 
 static const struct connection_user member_user = {
@@ -211,10 +220,11 @@ static const struct connection_user member_user = {
 static void client_failed(struct connection *client, enum connection_fault fault)
 {
     struct tunnel *tunnel = client->context;
+    const struct connection_failure failure = connection_failure_of(client, fault);
     connection_close(client, true);
     if (tunnel->member)
         connection_close(tunnel->member, true);
-    ended(&tunnel->relay, RELAY_FAILED, 0, fault);
+    ended(&tunnel->relay, RELAY_FAILED, 0, failure);
 }
 
 // Its handshake may be over before a server is found.
@@ -269,7 +279,7 @@ static void refuse_client(struct dispatch *dispatch, enum refusal reason)
                                      reason);
     else
         connection_close(tunnel->client, true);
-    ended(&tunnel->relay, RELAY_FAILED, 0, CONNECTION_REFUSED);
+    ended(&tunnel->relay, RELAY_FAILED, 0, (struct connection_failure){0});
 }
 
 // Sets `member`, or returns false if out of resources. `attempt` is NULL without a selection.
@@ -294,8 +304,8 @@ static void connect_server(struct dispatch *dispatch)
 {
     struct tunnel *tunnel = tunnel_of(dispatch);
     if (!dial(tunnel, dispatch->attempt.server, &dispatch->attempt, &member_user)) {
-        enum refusal shortage = (enum refusal)dispatch->attempt.shortage;
-        refuse_client(dispatch, shortage ? shortage : REFUSAL_NO_MEMORY);
+        const struct ending *ending = &dispatch->attempt.ending;
+        refuse_client(dispatch, ending->cause ? ending_refusal(ending) : REFUSAL_NO_MEMORY);
     }
 }
 
@@ -384,6 +394,8 @@ static struct tunnel *accept_client(struct proxy_listener *listener, struct conn
 
 static void find_server(struct tunnel *tunnel, uint32_t backend)
 {
+    tunnel->dispatch.route = tunnel->route;
+    tunnel->dispatch.attempts = &tunnel->attempts;
     if (!claim_memory(tunnel, backend))
         refuse_client(&tunnel->dispatch, REFUSAL_NO_MEMORY);
     else if (admit(tunnel))
@@ -547,6 +559,7 @@ void tunnels_destroy(struct proxy *proxy)
             continue;
         rate_limiter_release(&tunnel->held);
         free(tunnel->receipts);
+        free(tunnel->attempts);
         identity_release(tunnel->identity);
         if (tunnel->session)
             tunnel->session->ops->destroy(tunnel->session, NULL);
@@ -572,6 +585,7 @@ bool tunnel_upgrade(const struct tunnel_upgrade *upgrade)
     struct backend_set *set = &generation->upstream;
     dispatch_init(dispatch, &tunnel_ops, set, (uint32_t)(stream->backend - set->backends));
     dispatch_set_backend(dispatch, upgrade->exchange->upstream.dispatch.backend);
+    dispatch->attempts = &tunnel->attempts;
     tunnel->relay.idle_ns = upgrade_idle_ns(stream);
     tunnel->client = upgrade->client;
     tunnel->origin.address = stream->client_address;

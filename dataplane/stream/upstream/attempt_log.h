@@ -10,9 +10,9 @@ struct attempt_entry {
     const struct server *server; // NULL: its configuration is gone
     uint64_t began_ns;
     uint64_t ended_ns; // 0: it is in flight
-    uint32_t number;   // from 0
-    uint16_t status;   // 0: no response
-    uint8_t outcome;   // enum outcome
+    struct ending ending;
+    uint32_t number; // from 0
+    uint8_t outcome; // enum outcome
 };
 
 // Starts zeroed. Once it is full, each attempt replaces the last entry.
@@ -31,10 +31,12 @@ static inline void attempt_log_begin(struct attempt_log *log, const struct serve
 }
 
 // Only the first call for an attempt counts.
-static inline void attempt_log_end(struct attempt_log *log, enum outcome outcome, uint64_t now_ns)
+static inline void attempt_log_end(struct attempt_log *log, const struct ending *ending,
+                                   enum outcome outcome, uint64_t now_ns)
 {
     if (log->count == 0 || log->entries[log->count - 1].ended_ns)
         return;
     log->entries[log->count - 1].ended_ns = now_ns;
+    log->entries[log->count - 1].ending = *ending;
     log->entries[log->count - 1].outcome = (uint8_t)outcome;
 }

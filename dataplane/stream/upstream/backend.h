@@ -180,11 +180,29 @@ struct attempt {
     uint64_t waited_ns; // from then until it answered
     bool connected;     // the connection is established; the caller sets it if it reuses one
     bool answered;
-    bool judged; // by the server's breaker
-    // enum refusal: what this machine lacked for the last pick, which then ends as
-    // OUTCOME_ABANDONED and says nothing about the server. Set by the caller.
-    uint8_t shortage;
+    bool judged;          // by the server's breaker
+    struct ending ending; // of the last pick; its owner sets the cause before it ends
+    // How long the server has taken for the body, and since when it has the turn again, or 0.
+    uint64_t body_ns, resumed_ns;
 };
+
+// Returns true if the last pick is the cause of a request's error reason.
+static inline bool attempt_explains(const struct attempt *attempt, enum refusal refusal)
+{
+    return attempt->ending.cause != CAUSE_NONE && ending_refusal(&attempt->ending) == refusal;
+}
+
+// Sets the texts of the access log that say who has caused an error, and how. `list` may be NULL.
+void attempt_describe(const struct attempt *attempt, enum refusal refusal, const char *list,
+                      struct span *texts);
+
+// Stops or restarts the clock of the response's body. It stops while the client has the turn.
+static inline void attempt_pause(struct attempt *attempt, bool is_paused, uint64_t now_ns)
+{
+    if (attempt->resumed_ns)
+        attempt->body_ns += now_ns - attempt->resumed_ns;
+    attempt->resumed_ns = is_paused ? 0 : now_ns;
+}
 
 // Gives an attempt that has a server to another owner.
 static inline void attempt_move(struct attempt *to, struct attempt *from)

@@ -172,14 +172,15 @@ static void record_failure(struct attempt *attempt, uint64_t now_ns)
 static enum outcome end_unanswered(struct attempt *attempt, enum outcome outcome, uint64_t now_ns)
 {
     struct server *server = attempt->server;
-    attempt->waited_ns = attempt->shortage ? 0 : now_ns - attempt->asked_ns;
-    if (attempt->shortage == REFUSAL_NO_PORTS) // the search goes on with the other servers
+    const bool is_shortage = cause_is_shortage((enum cause)attempt->ending.cause);
+    attempt->waited_ns = is_shortage ? 0 : now_ns - attempt->asked_ns;
+    if (attempt->ending.cause == CAUSE_NO_PORTS) // the search goes on with the other servers
         server->connect_failed_ns = now_ns;
     if (outcome_is_failure(outcome))
         record_failure(attempt, now_ns);
     enum outcome counted = backend_attribute(attempt, outcome, now_ns);
     end_wait(server, false);
-    if (!attempt->shortage)
+    if (!is_shortage)
         sample_latency(attempt, counted, now_ns);
     return counted;
 }
@@ -235,10 +236,6 @@ void backend_end(struct attempt *attempt, enum outcome outcome, struct random *r
     if (backend->config->hash_balance_factor > 0)
         server->group->node->outstanding--;
     stats_add(&server_counts(server)->active, UINT64_MAX);
-    stats_add(&backend->counters->server_requests[server->slot][outcome], 1);
-    if (outcome == OUTCOME_SUCCESS)
-        histogram_add(&backend->counters->server_whole[server->slot].sum_ns,
-                      now_ns - attempt->began_ns);
 }
 
 enum retry_verdict backend_retry(struct backend *backend, const struct attempt *attempt,

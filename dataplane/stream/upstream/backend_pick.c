@@ -491,7 +491,8 @@ static void assign(struct attempt *attempt, struct server *server, struct random
         server->group->node->outstanding++;
     stats_add(&server_counts(server)->active, 1);
     attempt->connected = attempt->answered = attempt->judged = false;
-    attempt->shortage = REFUSAL_NONE;
+    attempt->ending = (struct ending){.phase = PHASE_CONNECT};
+    attempt->body_ns = attempt->resumed_ns = 0;
     if (attempt->tries++ == 0) {
         event_add(&backend->cell->requests, now_ns);
         stats_add(&backend->counts->requests, 1);

@@ -71,9 +71,10 @@ void backlog_expired(struct server_connection *self)
     uint64_t now_ns = dispatch_now_ns(&upstream->dispatch);
     uint64_t until_ns =
         min_u64(upstream->asked_ns + config->response_ns, upstream->dispatch.deadline_ns);
+    const struct ending ending = {.cause = CAUSE_LISTEN_QUEUE};
     if (now_ns >= until_ns)
-        upstream_fail(upstream, OUTCOME_TIMEOUT);
-    else if (upstream->replay.lost || !upstream_try_elsewhere(upstream))
+        upstream_fail(upstream, ending);
+    else if (upstream->replay.lost || !upstream_try_elsewhere(upstream, ending))
         connection_expire(self->pool->transport, self->connection,
                           min_u64(until_ns, now_ns + config->connections.connect_ns));
 }

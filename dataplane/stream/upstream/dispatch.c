@@ -318,45 +318,23 @@ void dispatch_end_attempt(struct dispatch *dispatch, enum outcome outcome)
         return;
     uint64_t now_ns = dispatch_now_ns(dispatch);
     backend_end(&dispatch->attempt, outcome, dispatch->set->pool->random, now_ns);
+    dispatch_record(dispatch, outcome);
     dispatch_serve_queue(dispatch->backend, now_ns);
-}
-
-// Returns the reason to report if this failed attempt is the last one.
-static enum refusal refusal_of(const struct retry_facts *facts, const struct backend *backend)
-{
-    if (facts->answered)
-        return REFUSAL_SERVER_GONE;
-    switch (facts->outcome) {
-    case OUTCOME_TIMEOUT:
-        return facts->sent ? REFUSAL_SERVER_LATE : REFUSAL_CONNECT_LATE;
-    case OUTCOME_REFUSED:
-        return REFUSAL_SERVER_REFUSED;
-    case OUTCOME_RESET:
-        return !facts->sent && backend->config->connections.tls == CONFIG_ON
-                   ? REFUSAL_SERVER_TLS
-                   : REFUSAL_SERVER_FAILED;
-    case OUTCOME_ABANDONED: // Weir could not set up the connection
-        return REFUSAL_NO_MEMORY;
-    case OUTCOME_ERROR:
-    case OUTCOME_FAULT:
-    case OUTCOME_SUCCESS:
-        break;
-    }
-    return REFUSAL_BAD_ANSWER;
 }
 
 void dispatch_retry(struct dispatch *dispatch, struct retry_facts *facts)
 {
     CHECK(!dispatch->attempt.server);
     uint64_t at_ns;
-    enum refusal shortage = (enum refusal)dispatch->attempt.shortage;
+    const struct ending *ending = &dispatch->attempt.ending;
+    CHECK(ending->cause != CAUSE_NONE);
     facts->deadline_ns = dispatch->deadline_ns;
-    if (shortage == REFUSAL_NO_PORTS) // each destination has its own, so another server may work
+    if (ending->cause == CAUSE_NO_PORTS) // each destination has its own, so another server may work
         facts->outcome = OUTCOME_REFUSED;
     enum retry_verdict verdict =
         backend_retry(dispatch->backend, &dispatch->attempt, facts, dispatch->set->pool->random,
                       dispatch_now_ns(dispatch), &at_ns);
-    dispatch->failure = (uint8_t)(shortage ? shortage : refusal_of(facts, dispatch->backend));
+    dispatch->failure = (uint8_t)ending_refusal(ending);
     if (verdict == RETRY_AGAIN)
         wait_until(dispatch, at_ns);
     else if ((verdict == RETRY_NO_TRIES || verdict == RETRY_NO_BUDGET) && fall_back(dispatch))
@@ -428,6 +406,7 @@ void dispatch_init(struct dispatch *dispatch, const struct dispatch_ops *ops,
     dispatch->set = dispatch->owners_set = set;
     dispatch->backend = &set->backends[backend];
     dispatch->deadline_ns = DEADLINE_NONE;
+    dispatch->slow_ns = CONFIG_SLOW_NS;
     dispatch->priority = WAITING_NORMAL;
     timer_init(&dispatch->timer, timer_expired);
 }

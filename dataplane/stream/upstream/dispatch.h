@@ -39,6 +39,9 @@ struct dispatch {
     struct timer timer; // for the next retry, or the next check in the queue
     uint64_t hash;
     uint64_t deadline_ns; // the owner may set it; default: DEADLINE_NONE
+    uint64_t slow_ns;     // the owner may set it: the route's `slow-threshold`
+    const char *route;    // borrowed; the owner may set it
+    char **attempts;      // borrowed; the owner may set it to a list for attempt_list_add()
     uint8_t priority;     // enum waiting_priority; the owner may set it
     uint8_t failure;      // enum refusal that describes the last failed attempt
     bool queued;          // in a queue of the worker or of the node
@@ -59,8 +62,8 @@ bool dispatch_prefers(const struct dispatch *dispatch, struct backend *backend);
 void dispatch_select(struct dispatch *dispatch);
 // Reports the outcome at `attempt.server`, if there is one, and offers its slot to the queue.
 void dispatch_end_attempt(struct dispatch *dispatch, enum outcome outcome);
-// After a failed attempt has ended: retries, falls back or fails. The caller fills in what it knows
-// of `facts`. The owner may be gone when this returns.
+// After a failed attempt has ended with a cause: retries, falls back or fails. The caller fills in
+// what it knows of `facts`. The owner may be gone when this returns.
 void dispatch_retry(struct dispatch *dispatch, struct retry_facts *facts);
 // Returns true if another server may get a request to which `attempt.server` has responded. The
 // caller then ends the attempt with `facts->outcome`, and calls dispatch_retry_at().
@@ -74,6 +77,25 @@ void dispatch_serve_queue(struct backend *backend, uint64_t now_ns);
 
 // Continues the requests that have left a queue of the node. Returns true if there was one.
 bool dispatch_poll(struct upstream_pool *pool);
+
+// record.c
+
+// The response or the tunnel begins. A tunnel without HTTP has the status 0.
+void dispatch_answered(struct dispatch *dispatch, enum outcome outcome, uint16_t status);
+// Records an attempt that has just ended.
+void dispatch_record(struct dispatch *dispatch, enum outcome outcome);
+// Records the cause in `attempt.ending`. A routine one is not the server's last failure.
+void dispatch_record_failure(struct dispatch *dispatch, bool is_routine);
+// Appends the last pick to a JSON array for the access log, if that has space. The caller frees
+// `*list`, which starts as NULL.
+void attempt_list_add(char **list, const struct attempt *attempt, uint64_t now_ns);
+
+// Completes a list that has failed attempts with a last one that has not failed.
+static inline void attempt_list_finish(char **list, const struct attempt *attempt, uint64_t now_ns)
+{
+    if (*list && attempt->last && attempt->ending.cause == CAUSE_NONE)
+        attempt_list_add(list, attempt, now_ns);
+}
 
 static inline uint64_t dispatch_now_ns(const struct dispatch *dispatch)
 {

@@ -146,6 +146,7 @@ void dispatch_migrate(struct dispatch *dispatch, struct server *heir, struct bac
     LINK_INSERT(attempt, &heir->attempts);
     attempt->server = attempt->last = heir;
     attempt->bound = NULL;
+    dispatch->route = NULL;
     memset(attempt->ran_on, 0, sizeof(attempt->ran_on));
     struct backend_set *held = dispatch->set != dispatch->owners_set ? dispatch->set : NULL;
     dispatch->set = dispatch->owners_set = newest;

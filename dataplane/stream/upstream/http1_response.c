@@ -277,7 +277,7 @@ void response_finished(struct upstream *upstream)
         complete = false;
     }
     if (!complete)
-        upstream_fail(upstream, OUTCOME_RESET);
+        upstream_fail(upstream, (struct ending){.cause = CAUSE_CLOSED});
     else if (upstream->ops->body(upstream, &(struct body_slice){.end = true}))
         upstream_complete(upstream, false);
     else

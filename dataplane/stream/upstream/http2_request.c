@@ -55,7 +55,7 @@ static void timer_expired(struct timer *timer, uint64_t now_ns, void *context)
         transport_extend(upstream->pool->transport, &attempt->mark, &attempt->timeout_ns))
         timer_start(timers_of(upstream), timer, attempt->timeout_ns);
     else
-        upstream_fail(upstream, OUTCOME_TIMEOUT);
+        upstream_time_out(upstream);
 }
 
 static bool send_replay(struct upstream *upstream)

@@ -138,7 +138,9 @@ void stream_reset(struct http2_stream *stream, enum http2_cause cause)
     else if (cause >= HTTP2_CAUSE_HEADERS_LARGE)
         upstream_fail_invalid(upstream, "http2-limit", "oversized headers, or a flood of frames");
     else if (cause == HTTP2_CAUSE_HEADERS_LATE || cause == HTTP2_CAUSE_STALLED)
-        upstream_fail(upstream, OUTCOME_TIMEOUT);
+        upstream_time_out(upstream);
     else
-        upstream_fail(upstream, OUTCOME_RESET);
+        upstream_fail(
+            upstream,
+            (struct ending){.cause = cause == HTTP2_CAUSE_RESET ? CAUSE_RESET : CAUSE_CLOSED});
 }

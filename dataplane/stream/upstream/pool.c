@@ -1,7 +1,6 @@
 // Connections to servers, and the idle pool of each server.
 #include <errno.h>
 
-#include "base/log.h"
 #include "base/transport/fallback.h"
 #include "base/wire/proxy_header.h"
 #include "dataplane/stream/upstream/upstream_priv.h"
@@ -103,7 +102,8 @@ static void received(struct connection *connection, struct piece piece)
     stats_add(&server->backend->counters->server_unasked[server->slot], 1);
     buffer_release(transport_buffers(self->pool->transport), piece.buffer);
     if (self->upstream)
-        upstream_fail(self->upstream, OUTCOME_RESET);
+        upstream_fail(self->upstream,
+                      (struct ending){.cause = CAUSE_CLOSED, .detail = "unsolicited data"});
     else
         drop_idle(connection);
 }
@@ -144,63 +144,20 @@ static void sent(struct connection *connection)
         self->upstream->ops->flow(self->upstream);
 }
 
-bool server_report_tls_failure(struct server *server, const struct connection *connection,
-                               enum connection_fault fault)
-{
-    static struct log_limit limit = LOG_LIMIT(20, 10 * NANOSECONDS_PER_SECOND);
-    const char *why = tls_handshake_fault(connection);
-    if (!why || (fault != CONNECTION_BROKEN && fault != CONNECTION_RESET))
-        return false;
-    tls_session_cache_clear(server->tls_sessions); // the server may have failed to resume it
-    // One busy server must not use up the lines of the others.
-    uint64_t now_ns = clock_monotonic_ns();
-    if (now_ns < server->tls_quiet_until_ns)
-        return true;
-    server->tls_quiet_until_ns = now_ns + limit.interval_ns;
-    log_limited(&limit, LOG_WARNING, "TLS handshake with a server failed",
-                LOG_STRING("backend", server->backend->config->name),
-                LOG_STRING("server", server->config->name), LOG_STRING("why", why));
-    return true;
-}
-
-static void note_shortage(struct attempt *attempt, enum refusal shortage)
-{
-    static struct log_limit limit = LOG_LIMIT(1, 10 * NANOSECONDS_PER_SECOND);
-    const struct server *server = attempt->server;
-    attempt->shortage = (uint8_t)shortage;
-    if (shortage == REFUSAL_NO_MEMORY)
-        return;
-    log_limited(&limit, LOG_WARNING, "cannot open a connection to a server",
-                LOG_STRING("backend", server->backend->config->name),
-                LOG_STRING("server", server->config->name),
-                LOG_STRING("why", refusal_help(shortage)),
-                LOG_STRING("remedy", shortage == REFUSAL_NO_PORTS
-                                         ? "widen the sysctl net.ipv4.ip_local_port_range"
-                                         : "raise LimitNOFILE or `ulimit -Hn`"));
-}
-
-bool attempt_note_shortage(struct attempt *attempt, enum connection_fault fault)
-{
-    if (fault != CONNECTION_NO_PORTS && fault != CONNECTION_NO_RESOURCES)
-        return false;
-    note_shortage(attempt, fault == CONNECTION_NO_PORTS ? REFUSAL_NO_PORTS : REFUSAL_NO_MEMORY);
-    return true;
-}
-
 static void failed(struct connection *connection, enum connection_fault fault)
 {
     struct server_connection *self = connection->context;
-    bool refused =
-        !self->established && (fault == CONNECTION_REFUSED || fault == CONNECTION_UNREACHABLE);
     self->was_reset = fault == CONNECTION_RESET;
-    if (!self->established)
-        server_report_tls_failure(self->server, connection, fault);
-    if (!self->upstream)
+    if (self->established && !self->upstream) { // a pinned one may have outlived its server
         drop_idle(connection);
-    else if (attempt_note_shortage(&self->upstream->dispatch.attempt, fault))
-        upstream_fail(self->upstream, OUTCOME_ABANDONED);
+        return;
+    }
+    const struct ending ending =
+        server_judge_failure(self->server, connection_failure_of(connection, fault));
+    if (self->upstream)
+        upstream_fail(self->upstream, ending);
     else
-        upstream_fail(self->upstream, refused ? OUTCOME_REFUSED : OUTCOME_RESET);
+        drop_idle(connection);
 }
 
 static void expired(struct connection *connection)
@@ -214,7 +171,7 @@ static void expired(struct connection *connection)
     else if (self->in_backlog)
         backlog_expired(self);
     else if (self->upstream)
-        upstream_fail(self->upstream, OUTCOME_TIMEOUT);
+        upstream_time_out(self->upstream);
     else
         drop_idle(connection);
 }
@@ -299,7 +256,6 @@ static struct connection *dial_plain(struct backend_set *set, struct server *ser
     const struct config_server_connections *config = &server->backend->config->connections;
     struct upstream_pool *pool = set->pool;
     stats_add(&server->backend->counters->servers[server->slot].connections, 1);
-    errno = 0;
     struct connection *below =
         in_backlog ? transport_open_local(pool->transport)
                    : transport_connect(pool->transport, &server->address, NULL, NULL);
@@ -310,9 +266,11 @@ static struct connection *dial_plain(struct backend_set *set, struct server *ser
             transport_set_fallback(
                 below, transport_address_of(&server->fallback, server->config->address.port),
                 config_reuses_connections(config) ? config->keepalive_ns : 0);
-    } else if (attempt && (errno == EMFILE || errno == ENFILE)) {
-        note_shortage(attempt, REFUSAL_NO_DESCRIPTORS);
-        backend_set_drop_idle(set);
+    } else if (attempt) {
+        attempt->ending = server_judge_failure(
+            server, (struct connection_failure){.fault = connection_fault_of(errno)});
+        if (attempt->ending.cause == CAUSE_NO_DESCRIPTORS)
+            backend_set_drop_idle(set);
     }
     if (below && config->proxy_header == CONFIG_ON && !tell_client(pool, below, origin)) {
         connection_close(below, true);

@@ -82,7 +82,7 @@ void upstream_pool_make_room(struct upstream_pool *pool);
 void backend_set_adopt(struct backend_set *set, struct backend_set *before, uint64_t now_ns);
 
 // Returns a new connection without a user, encrypted if the backend says so. NULL: out of
-// resources, which sets the `shortage` of `attempt`. That is NULL for a connection in advance.
+// resources, which may set the `ending` of `attempt`. That is NULL for a connection in advance.
 struct connection *server_dial(struct backend_set *set, struct server *server,
                                const struct upstream_origin *origin, struct attempt *attempt);
 // server_dial() in two steps, for a protocol that negotiates TLS. The second step returns NULL if
@@ -91,11 +91,10 @@ struct connection *server_dial_plain(struct backend_set *set, struct server *ser
                                      const struct upstream_origin *origin, struct attempt *attempt);
 struct connection *server_encrypt(struct backend_set *set, struct server *server,
                                   struct connection *below);
-// Returns true, and sets the attempt's `shortage`, if this machine has caused a connection's fault.
-bool attempt_note_shortage(struct attempt *attempt, enum connection_fault fault);
-// Returns true, and logs the cause, if a dialled connection has failed in its TLS handshake.
-bool server_report_tls_failure(struct server *server, const struct connection *connection,
-                               enum connection_fault fault);
+// Returns the cause of a connection's failure, and logs it if it needs an operator.
+struct ending server_judge_failure(struct server *server, struct connection_failure failure);
+// The same after `connect-timeout`. `connection` is NULL if HTTP/2 has taken it over.
+struct ending server_judge_timeout(struct connection *connection);
 
 // Closes all connections that are pinned to an origin.
 void pin_drop_all(struct upstream_origin *origin);

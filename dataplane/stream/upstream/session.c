@@ -139,26 +139,36 @@ void session_remove_waiter(struct server_session *self, struct upstream *upstrea
     self->waiter_count--;
 }
 
-// `what` is logged, unless it is NULL.
-static void fail_waiters(struct server_session *self, enum outcome outcome, const char *what)
+static struct server *server_of(const struct server_session *self)
+{
+    return self->waiters ? self->waiters->dispatch.attempt.server : self->server;
+}
+
+static void fail_waiters(struct server_session *self, struct ending ending)
+{
+    leave_server(self);
+    while (self->waiters) // each attempt removes itself
+        upstream_fail(self->waiters, ending);
+}
+
+// Logs why HTTP/2 has not begun on an established connection. `what` is static.
+static struct ending report(const struct server_session *self, enum cause cause, const char *what)
 {
     static struct log_limit limit = LOG_LIMIT(1, 10 * NANOSECONDS_PER_SECOND);
-    const struct server *server =
-        self->waiters ? self->waiters->dispatch.attempt.server : self->server;
-    if (what && server)
+    const struct server *server = server_of(self);
+    if (server)
         log_limited(&limit, LOG_WARNING, "cannot use HTTP/2 with a server",
                     LOG_STRING("backend", server->backend->config->name),
                     LOG_STRING("server", server->config->name), LOG_STRING("why", what));
-    leave_server(self);
-    while (self->waiters) // each attempt removes itself
-        upstream_fail(self->waiters, outcome);
+    return (struct ending){.detail = what, .cause = (uint8_t)cause, .phase = PHASE_HANDSHAKE};
 }
 
 static void become_ready(struct server_session *self)
 {
     uint32_t capacity = http2_session_capacity(&self->http2);
     if (capacity == 0) {
-        fail_waiters(self, OUTCOME_REFUSED, "it accepts no streams on a new connection");
+        fail_waiters(self,
+                     report(self, CAUSE_DECLINED, "it accepts no streams on a new connection"));
         return;
     }
     self->ready = true;
@@ -206,7 +216,8 @@ static void expired(struct http2_session *http2)
 {
     struct server_session *self = session_of(http2);
     if (!self->ready)
-        fail_waiters(self, OUTCOME_TIMEOUT, "it sent no SETTINGS within connect-timeout");
+        fail_waiters(self, report(self, CAUSE_HANDSHAKE_TIMEOUT,
+                                  "it sent no SETTINGS within connect-timeout"));
     if (!self->server && !has_live_stream(http2))
         http2_session_close(http2, HTTP2_CAUSE_NONE);
     else if (!self->server || self->idle)
@@ -216,13 +227,17 @@ static void expired(struct http2_session *http2)
 static void ended(struct http2_session *http2, enum http2_cause cause)
 {
     struct server_session *self = session_of(http2);
+    // With TLS 1.3, a server refuses Weir's certificate only after the handshake.
+    const struct server *server = server_of(self);
+    const enum cause closed =
+        server && server->backend->config->connections.tls == CONFIG_ON ? CAUSE_TLS : CAUSE_CLOSED;
     self->started = false;
     if (!self->ready && cause == HTTP2_CAUSE_NO_MEMORY)
-        fail_waiters(self, OUTCOME_ABANDONED, "out of memory");
+        fail_waiters(self, report(self, CAUSE_NO_MEMORY, "out of memory"));
     else if (!self->ready)
-        fail_waiters(self, cause == HTTP2_CAUSE_CLOSED ? OUTCOME_RESET : OUTCOME_ERROR,
-                     "it did not begin with SETTINGS; if it speaks only HTTP/1.1, set "
-                     "`connections.protocol: http1`");
+        fail_waiters(self, report(self, cause == HTTP2_CAUSE_CLOSED ? closed : CAUSE_INVALID,
+                                  "it did not begin with SETTINGS; if it speaks only HTTP/1.1, set "
+                                  "`connections.protocol: http1`"));
     leave_server(self);
     free_session(self);
 }
@@ -237,11 +252,11 @@ static const struct http2_ops session_ops = {
     .ended = ended,
 };
 
-static void fail_dialling(struct server_session *self, enum outcome outcome, const char *what)
+static void fail_dialling(struct server_session *self, struct ending ending)
 {
     connection_close(self->dialling, true);
     self->dialling = NULL;
-    fail_waiters(self, outcome, what);
+    fail_waiters(self, ending);
     free_session(self);
 }
 
@@ -279,8 +294,9 @@ static void connected(struct connection *connection)
         if (self->may_fall_back)
             fall_back(self);
         else
-            fail_dialling(self, OUTCOME_RESET,
-                          "it did not select h2 by ALPN; set `connections.protocol: auto`");
+            fail_dialling(self,
+                          report(self, CAUSE_TLS,
+                                 "it did not select h2 by ALPN; set `connections.protocol: auto`"));
     } else if (http2_session_start(&self->http2, self->pool->http2, connection, &session_ops,
                                    &options)) {
         self->dialling = NULL;
@@ -288,27 +304,20 @@ static void connected(struct connection *connection)
         http2_session_expire(&self->http2, deadline_ns);
         connection->mark = mark;
     } else {
-        fail_dialling(self, OUTCOME_ABANDONED, "out of memory");
+        fail_dialling(self, report(self, CAUSE_NO_MEMORY, "out of memory"));
     }
 }
 
 static void dial_failed(struct connection *connection, enum connection_fault fault)
 {
     struct server_session *self = connection->context;
-    struct server *server = self->waiters ? self->waiters->dispatch.attempt.server : self->server;
-    server_report_tls_failure(server, connection, fault);
-    bool refused = fault == CONNECTION_REFUSED || fault == CONNECTION_UNREACHABLE;
-    enum outcome outcome = refused ? OUTCOME_REFUSED : OUTCOME_RESET;
-    for (struct upstream *it = self->waiters; it; it = it->http2.next_waiter) {
-        if (attempt_note_shortage(&it->dispatch.attempt, fault))
-            outcome = OUTCOME_ABANDONED;
-    }
-    fail_dialling(self, outcome, NULL);
+    fail_dialling(self,
+                  server_judge_failure(server_of(self), connection_failure_of(connection, fault)));
 }
 
 static void dial_expired(struct connection *connection)
 {
-    fail_dialling(connection->context, OUTCOME_TIMEOUT, NULL);
+    fail_dialling(connection->context, server_judge_timeout(connection));
 }
 
 static const struct connection_user dial_user = {

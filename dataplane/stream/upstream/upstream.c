@@ -79,17 +79,52 @@ static enum outcome refine_by_grpc(const struct upstream *upstream, enum outcome
     return status == GRPC_UNAVAILABLE ? OUTCOME_ERROR : OUTCOME_FAULT;
 }
 
+// Returns the connection of an attempt that has one of its own, or that waits for one; or NULL.
+static struct connection *own_connection(const struct upstream *upstream)
+{
+    return upstream->connection ? upstream->connection->connection
+           : upstream->session  ? upstream->session->dialling
+                                : NULL;
+}
+
+static enum phase phase_of(const struct upstream *upstream)
+{
+    if (upstream->responding)
+        return PHASE_BODY;
+    if (upstream->established)
+        return upstream_awaits_body(upstream) ? PHASE_REQUEST : PHASE_RESPONSE;
+    struct connection *connection = own_connection(upstream);
+    bool is_connected =
+        connection ? !connection_is_connecting(connection) : upstream->session != NULL;
+    return is_connected ? PHASE_HANDSHAKE : PHASE_CONNECT;
+}
+
+static void set_cause(struct upstream *upstream, struct ending ending)
+{
+    struct ending *own = &upstream->dispatch.attempt.ending;
+    own->cause = ending.cause;
+    own->detail = ending.detail;
+    // A connection that has failed no longer shows how far it had got.
+    bool is_early = !upstream->established && ending.cause != CAUSE_NONE;
+    own->phase = is_early ? ending.phase : (uint8_t)phase_of(upstream);
+}
+
 static void end_attempt(struct upstream *upstream, enum outcome outcome, bool persists)
 {
+    struct attempt *attempt = &upstream->dispatch.attempt;
     outcome = refine_by_grpc(upstream, outcome);
     if (waits_for_owner(upstream)) { // this does not make the server slow or late
-        upstream->dispatch.attempt.asked_ns = now_of(upstream);
+        attempt->asked_ns = now_of(upstream);
         outcome = outcome == OUTCOME_TIMEOUT ? OUTCOME_ABANDONED : outcome;
     }
-    if (upstream->log)
-        attempt_log_end(upstream->log, outcome, now_of(upstream));
+    if (attempt->ending.cause == CAUSE_NONE)
+        attempt->ending.phase = (uint8_t)phase_of(upstream);
+    else if (attempt->ending.cause == CAUSE_TIMEOUT && outcome == OUTCOME_ABANDONED)
+        attempt->ending.cause = CAUSE_DEADLINE;
     release_connection(upstream, persists);
     dispatch_end_attempt(&upstream->dispatch, outcome);
+    if (upstream->log)
+        attempt_log_end(upstream->log, &attempt->ending, outcome, now_of(upstream));
 }
 
 // RFC 9110 section 15.6
@@ -112,10 +147,13 @@ void upstream_commit(struct upstream *upstream)
     upstream->responding = upstream->freed_slot = true;
     upstream->answered_ns = now_of(upstream);
     if (upstream->log)
-        upstream->log->entries[upstream->log->count - 1].status = upstream->response.status;
-    backend_answered(&upstream->dispatch.attempt,
-                     refine_by_grpc(upstream, outcome_of(&upstream->response)),
-                     upstream->pool->random, upstream->answered_ns);
+        upstream->log->entries[upstream->log->count - 1].ending.status = upstream->response.status;
+    if (!upstream->grpc && upstream_awaits_body(upstream)) // as for a 408
+        upstream->dispatch.attempt.asked_ns = upstream->answered_ns;
+    dispatch_answered(&upstream->dispatch,
+                      refine_by_grpc(upstream, outcome_of(&upstream->response)),
+                      upstream->response.status);
+    attempt_pause(&upstream->dispatch.attempt, false, upstream->answered_ns);
     drop_replay(&upstream->replay, upstream->pool);
 }
 
@@ -159,6 +197,9 @@ void upstream_flow(struct upstream *upstream, bool accepts_response)
         return;
     upstream->paused = !accepts_response;
     upstream->codec->flow(upstream);
+    if (upstream->responding)
+        attempt_pause(&upstream->dispatch.attempt,
+                      upstream->paused || upstream_awaits_body(upstream), now_of(upstream));
     review_replay(upstream);
 }
 
@@ -212,8 +253,8 @@ void upstream_send_headers(struct upstream *upstream, struct http_changes *chang
     else if (!resumes && refusal != REFUSAL_UNWRITABLE)
         begin_attempt(upstream);
     if (refusal != REFUSAL_NONE) {
-        enum refusal shortage = (enum refusal)upstream->dispatch.attempt.shortage;
-        upstream->ops->done(upstream, shortage ? shortage : refusal);
+        const struct ending *ending = &upstream->dispatch.attempt.ending;
+        upstream->ops->done(upstream, ending->cause ? ending_refusal(ending) : refusal);
         return;
     }
     upstream->dispatch.attempt.connected = upstream->established;
@@ -252,12 +293,13 @@ bool upstream_send_body(struct upstream *upstream, const struct body_slice *slic
     return !replay->lost;
 }
 
-bool upstream_try_elsewhere(struct upstream *upstream)
+bool upstream_try_elsewhere(struct upstream *upstream, struct ending ending)
 {
     struct dispatch *dispatch = &upstream->dispatch;
     if (!backend_try_elsewhere(&dispatch->attempt, now_of(upstream)))
         return false;
     dispatch->failure = REFUSAL_SERVER_FAILED;
+    set_cause(upstream, ending);
     end_attempt(upstream, OUTCOME_ABANDONED, false);
     dispatch_select(dispatch);
     return true;
@@ -265,15 +307,19 @@ bool upstream_try_elsewhere(struct upstream *upstream)
 
 // Resends a request after a stale connection, which counts neither against the server nor against
 // the budget. If the request was sent, it may be what made the server close: prefer another server.
-static void resend(struct upstream *upstream, enum staleness staleness)
+static void resend(struct upstream *upstream, enum staleness staleness, struct ending ending)
 {
+    struct ending *own = &upstream->dispatch.attempt.ending;
     if (upstream->resends < UINT8_MAX)
         upstream->resends++;
     piece_drop(upstream_buffers(upstream), &upstream->response_head);
+    set_cause(upstream, ending);
     if (upstream->log)
-        attempt_log_end(upstream->log, OUTCOME_RESET, now_of(upstream));
-    if (staleness == STALE_SENT && upstream_try_elsewhere(upstream))
+        attempt_log_end(upstream->log, own, OUTCOME_RESET, now_of(upstream));
+    if (staleness == STALE_SENT && upstream_try_elsewhere(upstream, ending))
         return;
+    dispatch_record_failure(&upstream->dispatch, ending.cause == CAUSE_IDLE_CLOSE);
+    *own = (struct ending){.phase = PHASE_CONNECT};
     release_connection(upstream, false);
     upstream->needs_fresh = true;
     upstream->ops->attempt(upstream);
@@ -301,24 +347,41 @@ bool upstream_retry_status(struct upstream *upstream)
     uint64_t at_ns;
     if (!dispatch_plan_retry(dispatch, &facts, &at_ns))
         return false;
-    if (upstream->log)
-        upstream->log->entries[upstream->log->count - 1].status = upstream->response.status;
+    dispatch->attempt.ending = (struct ending){
+        .status = upstream->response.status, .cause = CAUSE_STATUS, .phase = PHASE_RESPONSE};
     piece_drop(upstream_buffers(upstream), &upstream->response_head);
     end_attempt(upstream, facts.outcome, false);
     dispatch_retry_at(dispatch, at_ns);
     return true;
 }
 
-void upstream_fail(struct upstream *upstream, enum outcome outcome)
+// A server that had read the request has acknowledged it by the time of its FIN. A reset is the
+// reply to data that it has not read.
+static bool has_crossed_close(const struct upstream *upstream, enum cause cause)
 {
+    return upstream->connection && now_of(upstream) - upstream->asked_ns < CROSSING_NS &&
+           (cause == CAUSE_RESET || connection_unacknowledged(own_connection(upstream)) > 0);
+}
+
+void upstream_fail(struct upstream *upstream, struct ending ending)
+{
+    enum outcome outcome = cause_outcome((enum cause)ending.cause, upstream->established);
     struct retry_facts facts = facts_of(upstream, outcome);
     enum staleness staleness =
         upstream->codec && outcome == OUTCOME_RESET && !facts.answered && facts.kept
             ? upstream->codec->staleness(upstream)
             : STALE_NO;
+    if (staleness == STALE_REFUSED)
+        ending = (struct ending){.cause = CAUSE_DECLINED};
+    else if (upstream->needs_http1 && staleness == STALE_UNSENT)
+        ending = (struct ending){.cause = CAUSE_DECLINED, .detail = "HTTP_1_1_REQUIRED"};
+    else if (ending.cause != CAUSE_TLS &&
+             (staleness == STALE_UNSENT ||
+              (staleness == STALE_SENT && has_crossed_close(upstream, (enum cause)ending.cause))))
+        ending.cause = CAUSE_IDLE_CLOSE;
     if (staleness == STALE_UNSENT ||
         (staleness == STALE_SENT && facts.idempotent && !facts.client_closed)) {
-        resend(upstream, staleness);
+        resend(upstream, staleness, ending);
         return;
     }
     piece_drop(upstream_buffers(upstream), &upstream->response_head);
@@ -326,11 +389,17 @@ void upstream_fail(struct upstream *upstream, enum outcome outcome)
         facts.outcome = OUTCOME_REFUSED;
         facts.idempotent = true;
     }
+    set_cause(upstream, ending);
     end_attempt(upstream, facts.outcome, false);
     dispatch_retry(&upstream->dispatch, &facts);
 }
 
-// The access log only says `bad-answer`; this names the rule that the server broke.
+void upstream_time_out(struct upstream *upstream)
+{
+    upstream_fail(upstream, upstream->established ? (struct ending){.cause = CAUSE_TIMEOUT}
+                                                  : server_judge_timeout(own_connection(upstream)));
+}
+
 void upstream_log_invalid(const struct upstream *upstream, const char *rule, const char *why)
 {
     static struct log_limit limit = LOG_LIMIT(1, 10 * NANOSECONDS_PER_SECOND);
@@ -343,7 +412,7 @@ void upstream_log_invalid(const struct upstream *upstream, const char *rule, con
 void upstream_fail_invalid(struct upstream *upstream, const char *rule, const char *why)
 {
     upstream_log_invalid(upstream, rule, why);
-    upstream_fail(upstream, OUTCOME_ERROR);
+    upstream_fail(upstream, (struct ending){.cause = CAUSE_INVALID, .detail = rule});
 }
 
 void upstream_reject_response(struct upstream *upstream, enum error error)
@@ -351,7 +420,7 @@ void upstream_reject_response(struct upstream *upstream, enum error error)
     if (error == ERROR_NO_MEMORY) // the server is not to blame
         upstream->ops->done(upstream, REFUSAL_NO_MEMORY);
     else
-        upstream_fail(upstream, OUTCOME_ERROR);
+        upstream_fail(upstream, (struct ending){.cause = CAUSE_INVALID});
 }
 
 static void prepare(struct dispatch *dispatch)
@@ -452,7 +521,9 @@ const char *upstream_state(const struct upstream *upstream)
         return "answering";
     if (!upstream->codec)
         return "waiting";
-    return upstream->established ? "asking" : "connecting";
+    if (!upstream->established)
+        return "connecting";
+    return upstream_awaits_body(upstream) ? "reading" : "asking";
 }
 
 uint32_t upstream_round_trip_us(const struct upstream *upstream)
@@ -494,6 +565,7 @@ struct connection *upstream_detach(struct upstream *upstream, struct attempt *at
 {
     struct connection *connection = upstream->codec->detach(upstream);
     upstream->codec = NULL;
+    attempt_pause(&upstream->dispatch.attempt, true, now_of(upstream)); // for as long as it lasts
     attempt_move(attempt, &upstream->dispatch.attempt);
     return connection;
 }

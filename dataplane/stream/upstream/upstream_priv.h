@@ -70,21 +70,23 @@ void upstream_connected(struct upstream *upstream);
 void upstream_resume(struct upstream *upstream);
 // Moves an attempt that has sent nothing from HTTP/2 to HTTP/1.
 void upstream_switch_to_http1(struct upstream *upstream);
-// The response is invalid: logs the rule that it breaks, and fails the attempt.
+// The response is invalid: logs the rule that it breaks, and fails the attempt. `rule` is static.
 void upstream_fail_invalid(struct upstream *upstream, const char *rule, const char *why);
 void upstream_log_invalid(const struct upstream *upstream, const char *rule, const char *why);
 // The owner has returned an error for the response headers.
 void upstream_reject_response(struct upstream *upstream, enum error error);
 // Returns when the attempt times out if nothing happens from now on, or 0.
 uint64_t upstream_timeout_ns(const struct upstream *upstream);
-// The attempt has failed: retries, or ends the request.
-void upstream_fail(struct upstream *upstream, enum outcome outcome);
+// The attempt has failed: retries, or ends the request. `ending` needs its phase only before the
+// connection is established.
+void upstream_fail(struct upstream *upstream, struct ending ending);
+void upstream_time_out(struct upstream *upstream);
 // Returns true if `retry.statuses` has ended the attempt, whose final response is then discarded.
 // The owner may be gone in that case.
 bool upstream_retry_status(struct upstream *upstream);
 // Moves the request to another healthy server, without blame for this one. Returns false if there
 // is none. Otherwise the owner may be gone.
-bool upstream_try_elsewhere(struct upstream *upstream);
+bool upstream_try_elsewhere(struct upstream *upstream, struct ending ending);
 // The owner has the response headers, so there will be no further attempt.
 void upstream_commit(struct upstream *upstream);
 // The response is complete. `persists`: it allows the connection to be reused.

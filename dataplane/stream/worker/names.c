@@ -205,6 +205,20 @@ static bool poll_hosts(struct names *names, uint64_t now_ns)
     return waiting;
 }
 
+uint32_t names_failing(const struct names *names, char *example)
+{
+    uint32_t count = 0;
+    for (uint32_t slot = 0; slot < names->limit; slot++) {
+        const struct host *host = &names->hosts[slot];
+        if (host->wanted && host->failing && resolver_result(host->watch)->failed && count++ == 0)
+            error_explain(example, ERRBUF_SIZE, ERROR_NOT_FOUND,
+                          "the host name %s does not resolve: %s",
+                          (const char *)registry_identity(names->slots, slot),
+                          resolver_result(host->watch)->error);
+    }
+    return count;
+}
+
 bool names_turn(struct names *names, uint64_t now_ns)
 {
     for (uint32_t slot = 0; slot < names->limit; slot++) {

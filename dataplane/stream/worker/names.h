@@ -35,5 +35,9 @@ enum error names_inherit(struct names *names, const struct config *config, const
 // Sends queries and handles replies without blocking. Returns true if a host's addresses changed.
 bool names_turn(struct names *names, uint64_t now_ns);
 
+// Returns the number of hosts whose last lookup has failed. `example` (ERRBUF_SIZE bytes) gets the
+// name and the error of one.
+uint32_t names_failing(const struct names *names, char *example);
+
 // Returns the current addresses.
 const struct proxy_names *names_known(const struct names *names);

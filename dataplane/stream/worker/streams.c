@@ -274,7 +274,7 @@ void streams_commit(struct streams *streams, struct streams_plan *plan)
     adopt(streams, plan);
     config_destroy((struct config *)(uintptr_t)streams->config);
     streams->config = config_hold(plan->config);
-    streams_count_down(streams);
+    streams_publish_states(streams);
     publish_expiry(streams);
     free(plan);
 }
@@ -536,6 +536,10 @@ void streams_turn(struct streams *streams, uint64_t now_ns)
     announce_bans(streams, now_ns);
     streams_keep_cache(streams, now_ns);
     filter_services_turn(streams, now_ns);
+    if (now_ns >= streams->states_due_ns) {
+        streams->states_due_ns = now_ns + NANOSECONDS_PER_SECOND;
+        streams_publish_states(streams);
+    }
     if (find_stalled(streams) || !names_turn(streams->names, now_ns))
         return;
     struct streams_plan plan;

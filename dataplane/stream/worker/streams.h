@@ -6,6 +6,7 @@
 
 #include "base/config/model/stream_cores.h"
 #include "base/error.h"
+#include "dataplane/stream/observe/recent.h"
 #include "dataplane/stream/proxy/proxy.h"
 
 struct cache_store;
@@ -123,16 +124,27 @@ struct streams_server_view {
 void streams_server_view(const struct streams *streams, const struct config_server *server,
                          uint32_t slot, struct streams_server_view *view);
 
-// How a backend stands as a whole, by its slot.
+// How a backend stands as a whole.
 struct streams_backend_view {
-    const char *state; // "active", "breaker-open", "breaker-half-open"
-    const char *why;   // NULL: active
-    uint64_t since_ms; // since 1970-01-01 UTC; 0 without `why`
-    uint32_t workers;  // whose breaker is not closed
-    bool panics;       // some worker uses all servers, as too few are well
+    const char *state;     // "active", "down", "breaker-open", "breaker-half-open"
+    uint32_t usable, down; // servers
+    const char *why;       // NULL: active
+    uint64_t since_ms;     // since 1970-01-01 UTC; 0 without `why`
+    uint32_t workers;      // whose breaker is not closed
+    bool panics;           // some worker uses all servers, as too few are well
 };
-void streams_backend_view(const struct streams *streams, uint32_t slot,
+// `first_server` is the number of servers in the backends before `index`.
+void streams_backend_view(const struct streams *streams, uint32_t index, uint32_t first_server,
                           struct streams_backend_view *view);
+
+// Adds what all workers have recently seen of a route or a server.
+void streams_read_recent(const struct streams *streams, enum recent_object object, uint32_t slot,
+                         struct recent_view *view);
+// Returns the result of ranking_merge() for all workers, which the caller frees. NULL: no memory.
+struct ranking_entry *streams_read_ranking(const struct streams *streams, enum recent_ranking which,
+                                           size_t *count);
+// Works as names_failing() does.
+uint32_t streams_failing_names(const struct streams *streams, char *example);
 
 // Where a walk over the clients' connections of all workers is; zero: at its start.
 struct streams_place {

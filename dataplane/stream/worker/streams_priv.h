@@ -33,6 +33,12 @@ struct streams {
     bool spills;                              // the log was given to a successor
     uint64_t detach_mark;                     // at which the access log has left `feed`
     bool has_resets;                          // a backend has or had `reset-connections`
+    uint64_t states_due_ns;                   // for streams_publish_states()
+    struct published_state {
+        const char *state; // in the metric's label; NULL: it has none
+        uint32_t round;    // in which the slot was last in the configuration
+    } backend_states[LEDGER_BACKEND_SLOTS], server_states[LEDGER_SERVER_SLOTS];
+    uint32_t states_round;
     uint32_t planned_workers;
     uint32_t worker_count; // that have started
     struct stream_worker workers[];
@@ -68,8 +74,9 @@ void filter_services_stop(struct streams *streams);
 // cache_upkeep.c
 void streams_keep_cache(struct streams *streams, uint64_t now_ns);
 
-// view.c: counts by backend who is down, for the statistics.
-void streams_count_down(struct streams *streams);
+// states.c: copies the states of the views to the metrics. Call it after a change of the
+// configuration, and every second for what the workers change.
+void streams_publish_states(struct streams *streams);
 
 // For a start without a predecessor: the cluster may have purged what is on the disk tier.
 void streams_await_purges(struct streams *streams);

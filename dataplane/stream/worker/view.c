@@ -1,5 +1,6 @@
 // What the stream plane shows of itself, and what an operator says about its servers.
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/config/model/listeners.h"
@@ -44,7 +45,7 @@ enum error streams_drain(struct streams *streams, const char *backend, const cha
     ledger_drain(streams->ledger, slot, drained);
     streams_review_health(streams, streams->config, streams->placement);
     streams_reset_unusable(streams);
-    streams_count_down(streams);
+    streams_publish_states(streams);
     return ERROR_NONE;
 }
 
@@ -72,28 +73,12 @@ static bool is_drained(const struct streams *streams, const struct config_server
     return server->state != CONFIG_MEMBER_ACTIVE || atomic_load(&streams->placement->drained[slot]);
 }
 
-// In the slots of who writes the access log, which counts nothing of backends.
-void streams_count_down(struct streams *streams)
-{
-    struct stats *stats = ledger_stats(streams->ledger);
-    for (uint32_t i = 0, index = 0; i < streams->config->backend_count; i++) {
-        const struct config_backend *backend = &streams->config->backends[i];
-        uint32_t slot = streams_slot(streams, LEDGER_BACKEND, i), down = 0;
-        for (uint32_t j = 0; j < backend->server_count; j++, index++) {
-            uint32_t server = streams_slot(streams, LEDGER_SERVER, index);
-            down += health_is_down(streams->placement->health, server) &&
-                    !is_drained(streams, &backend->servers[j], server);
-        }
-        stats_set(stats_slot(stats, STREAM_BACKEND_DOWN, streams->worker_count, slot), down);
-    }
-}
-
 void streams_hear_health(struct streams *streams, struct health_report *report)
 {
     ledger_hear_health(streams->ledger, report);
     streams_review_health(streams, streams->config, streams->placement);
     streams_reset_unusable(streams);
-    streams_count_down(streams);
+    streams_publish_states(streams);
 }
 
 const struct stats_reader *streams_stats(const struct streams *streams)
@@ -130,18 +115,39 @@ static const char *breaker_state_of(const struct standing *standing)
     return standing->reason == BREAKER_RESTED ? "breaker-half-open" : "breaker-open";
 }
 
-void streams_backend_view(const struct streams *streams, uint32_t slot,
+void streams_backend_view(const struct streams *streams, uint32_t index, uint32_t first_server,
                           struct streams_backend_view *view)
 {
+    const struct config_backend *backend = &streams->config->backends[index];
+    const uint32_t slot = streams_slot(streams, LEDGER_BACKEND, index);
+    struct streams_server_view latest = {.since_ms = 0}; // the server that went down last
+    uint32_t drained = 0;
+    *view = (struct streams_backend_view){
+        .state = "active",
+        .panics = stats_reader_sum(streams_stats(streams), STREAM_BACKEND_PANICS, slot) > 0};
+    for (uint32_t i = 0; i < backend->server_count; i++) {
+        struct streams_server_view server;
+        streams_server_view(streams, &backend->servers[i],
+                            streams_slot(streams, LEDGER_SERVER, first_server + i), &server);
+        const bool is_down = strcmp(server.state, "down") == 0;
+        view->usable += server.usable;
+        view->down += is_down;
+        drained += strcmp(server.state, "drained") == 0;
+        if (is_down && server.since_ms >= latest.since_ms)
+            latest = server;
+    }
     struct standing standing;
-    uint64_t panicking = stats_reader_sum(streams_stats(streams), STREAM_BACKEND_PANICS, slot);
-    *view = (struct streams_backend_view){.state = "active", .panics = panicking > 0};
-    if (!read_standing(streams, STREAM_BACKEND_OPENED, slot, &standing))
-        return;
-    view->state = breaker_state_of(&standing);
-    view->why = breaker_reason_text((enum breaker_reason)standing.reason);
-    view->since_ms = standing.since_ms;
-    view->workers = streams->worker_count;
+    if (read_standing(streams, STREAM_BACKEND_OPENED, slot, &standing)) {
+        view->state = breaker_state_of(&standing);
+        view->why = breaker_reason_text((enum breaker_reason)standing.reason);
+        view->since_ms = standing.since_ms;
+        view->workers = streams->worker_count;
+    }
+    if (view->down > 0 && view->down + drained == backend->server_count) {
+        view->state = "down";
+        view->why = latest.why;
+        view->since_ms = latest.since_ms;
+    }
 }
 
 void streams_server_view(const struct streams *streams, const struct config_server *server,
@@ -151,7 +157,7 @@ void streams_server_view(const struct streams *streams, const struct config_serv
     const struct health_table *health = streams->placement->health;
     *view = (struct streams_server_view){
         .state = "active",
-        .workers = (uint32_t)stats_reader_sum(streams_stats(streams), STREAM_SERVER_OUT, slot),
+        .workers = (uint32_t)read_gauge(streams, STREAM_SERVER_OUT, slot),
     };
     if (is_drained(streams, server, slot)) {
         view->state = "drained";
@@ -184,6 +190,32 @@ void streams_server_view(const struct streams *streams, const struct config_serv
     view->usable = strcmp(view->state, "drained") != 0 && strcmp(view->state, "down") != 0 &&
                    server->weight > 0 && !health_is_held(health, slot) &&
                    view->workers < streams_workers(streams);
+}
+
+void streams_read_recent(const struct streams *streams, enum recent_object object, uint32_t slot,
+                         struct recent_view *view)
+{
+    const uint64_t now_ns = clock_monotonic_ns();
+    for (uint32_t i = 0; i < streams->worker_count; i++)
+        recent_read(streams->workers[i].counters.recent, object, slot, now_ns, view);
+}
+
+struct ranking_entry *streams_read_ranking(const struct streams *streams, enum recent_ranking which,
+                                           size_t *count)
+{
+    struct ranking *copies = malloc(streams->worker_count * sizeof(*copies));
+    for (uint32_t i = 0; copies && i < streams->worker_count; i++)
+        recent_read_ranking(streams->workers[i].counters.recent, which, &copies[i]);
+    struct ranking_entry *entries = (void *)copies;
+    *count = copies ? ranking_merge(entries, (size_t)streams->worker_count * RANKING_SIZE,
+                                    clock_monotonic_ns())
+                    : 0;
+    return entries;
+}
+
+uint32_t streams_failing_names(const struct streams *streams, char *example)
+{
+    return names_failing(streams->names, example);
 }
 
 enum error streams_walk_clients(struct streams *streams, struct streams_place *place,

@@ -46,9 +46,9 @@ def dashboard_queries():
 
 
 def rule_queries():
-    """With `bool`, a comparison has a value even if the alert does not fire."""
-    return [re.sub(r" (==|<|>) ", r" \1 bool ", side)
-            for rule in rules() for side in rule["expr"].split(" unless ")]
+    """With `bool` and any state, a comparison has a value even if the alert does not fire."""
+    return [re.sub(r"(?<=\s)(==|<|>) ", r"\1 bool ", side).replace('state="down"', 'state!=""')
+            for rule in rules() for side in re.split(r"\s(?:unless|or)\s", rule["expr"])]
 
 
 class Observability(harness.LabTest):

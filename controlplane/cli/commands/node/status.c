@@ -92,6 +92,7 @@ static const struct view stream_workers = {
 
 static const struct view log_workers = {
     .rows = "log_workers",
+    .recent = "latencies",
     .columns =
         {
             {"LOG", "state", VIEW_TEXT, NULL},

@@ -115,6 +115,7 @@ static enum cli_exit show_balance(const struct invocation *invocation)
 
 TABLE_VIEW(view_handshakes) = {
     .rows = "members",
+    .recent = "latencies",
     .none = "no pool has servers",
     .columns =
         {
@@ -124,6 +125,7 @@ TABLE_VIEW(view_handshakes) = {
             {"P50-US", "p50_us", VIEW_REAL, NULL},
             {"P90-US", "p90_us", VIEW_REAL, NULL},
             {"P99-US", "p99_us", VIEW_REAL, NULL},
+            {"SLOWEST-US", "slowest_us", VIEW_REAL, NULL},
         },
 };
 

@@ -1,7 +1,9 @@
 // The commands that show the stream plane's listeners, routes, backends and connections.
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/ipc/json_get.h"
+#include "base/ipc/json_set.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/client/scope.h"
 #include "controlplane/cli/client/show.h"
@@ -51,6 +53,7 @@ static enum error view_listeners(const json_t *result, bool all, FILE *out, FILE
 
 TABLE_VIEW(view_routes) = {
     .rows = "routes",
+    .recent = "latencies",
     .none = "no routes: requests go to their listener's backend",
     .columns =
         {
@@ -61,10 +64,12 @@ TABLE_VIEW(view_routes) = {
             {"4XX", "status_4xx", VIEW_COUNT, NULL},
             {"5XX", "status_5xx", VIEW_COUNT, NULL},
             {"UNANSWERED", "unanswered", VIEW_COUNT, NULL},
+            {"SLOW", "slow", VIEW_COUNT, NULL},
             {"FIRST-BYTE-P50-US", "first_byte_p50_us", VIEW_REAL, NULL},
             {"FIRST-BYTE-P99-US", "first_byte_p99_us", VIEW_REAL, NULL},
             {"P50-US", "p50_us", VIEW_REAL, NULL},
             {"P99-US", "p99_us", VIEW_REAL, NULL},
+            {"SLOWEST-US", "slowest_us", VIEW_REAL, NULL},
         },
 };
 
@@ -72,6 +77,7 @@ static enum error view_backends(const json_t *result, bool all, FILE *out, FILE 
 {
     static const struct view view = {
         .rows = "backends",
+        .recent = "latencies",
         .none = "no backends",
         .columns =
             {
@@ -91,14 +97,16 @@ static enum error view_backends(const json_t *result, bool all, FILE *out, FILE 
                 {"FALLBACKS", "fallbacks", VIEW_COUNT, NULL},
                 {"P50-US", "p50_us", VIEW_REAL, NULL},
                 {"P99-US", "p99_us", VIEW_REAL, NULL},
+                {"SLOWEST-US", "slowest_us", VIEW_REAL, NULL},
             },
     };
     view_panics(json_object_get(result, view.rows), "backend", "servers", notes);
     return view_print(&view, result, all, out, notes);
 }
 
-TABLE_VIEW(view_servers) = {
+static const struct view servers = {
     .rows = "servers",
+    .recent = "latencies",
     .none = "no backend has servers",
     .columns =
         {
@@ -119,8 +127,72 @@ TABLE_VIEW(view_servers) = {
             {"FIRST-BYTE-P99-US", "first_byte_p99_us", VIEW_REAL, NULL},
             {"P50-US", "p50_us", VIEW_REAL, NULL},
             {"P99-US", "p99_us", VIEW_REAL, NULL},
+            {"SLOWEST-US", "slowest_us", VIEW_REAL, NULL},
+            {"LAST-FAILURE", "last_failure", VIEW_TEXT, NULL},
         },
 };
+
+static enum error view_servers(const json_t *result, bool all, FILE *out, FILE *notes)
+{
+    JSON_FOR_EACH (server, json_object_get(result, servers.rows)) {
+        const json_t *failure = json_object_get(server, "last_failure");
+        const char *cause = get_text(failure, "cause"), *detail = get_text(failure, "detail");
+        if (cause)
+            json_object_set_new(server, "last_failure",
+                                json_sprintf("%s%s%s, %" PRIu64 " s ago", cause, detail ? ": " : "",
+                                             detail ? detail : "", get_unsigned(failure, "ago_s")));
+    }
+    return view_print(&servers, result, all, out, notes);
+}
+
+static enum error view_failures(const json_t *result, bool all, FILE *out, FILE *notes)
+{
+    static const struct view view = {
+        .rows = "failures",
+        .recent = "counts",
+        .none = "no recent failures",
+        .columns =
+            {
+                {"COUNT", "count", VIEW_COUNT, NULL},
+                {"LAST", "ago_s", VIEW_AGE, NULL},
+                {"PARTY", "party", VIEW_TEXT, NULL},
+                {"PHASE", "phase", VIEW_TEXT, NULL},
+                {"CAUSE", "cause", VIEW_TEXT, NULL},
+                {"LISTENER", "listener", VIEW_TEXT, NULL},
+                {"ROUTE", "route", VIEW_TEXT, NULL},
+                {"BACKEND", "backend", VIEW_TEXT, NULL},
+                {"SERVER", "server", VIEW_TEXT, NULL},
+                {"DETAIL", "detail", VIEW_TEXT, NULL},
+                {"MEANING", "help", VIEW_TEXT, NULL},
+            },
+    };
+    return view_print(&view, result, all, out, notes);
+}
+
+static enum error view_busiest(const json_t *result, bool all, FILE *out, FILE *notes)
+{
+    static const struct view clients = {
+        .rows = "clients",
+        .none = "no recent clients",
+        .columns = {{"REQUESTS", "count", VIEW_COUNT, NULL}, {"CLIENT", "client", VIEW_TEXT, NULL}},
+    };
+    static const struct view paths = {
+        .rows = "paths",
+        .recent = "counts",
+        .none = "no recent requests",
+        .columns = {{"REQUESTS", "count", VIEW_COUNT, NULL}, {"PATH", "path", VIEW_TEXT, NULL}},
+    };
+    enum error error = view_print(&clients, result, all, out, notes);
+    return error ? error : view_print_below(&paths, result, all, out, notes);
+}
+
+static enum cli_exit show_ranking(const struct invocation *invocation)
+{
+    json_t *arguments = json_object();
+    if (options_given(invocation->options, &option_limit))
+        set_number(arguments, "limit", options_number(invocation->options, &option_limit));
+    return show_packed(invocation, arguments);
+}
 
 // The JSON values are a stable interface; the table uses more descriptive names.
 static void rename_states(const json_t *connections)
@@ -160,6 +232,8 @@ static enum error view_connections(const json_t *result, bool all, FILE *out, FI
                 {"WORKER", "worker", VIEW_COUNT, NULL},
                 {"HTTP", "http", VIEW_TEXT, NULL},
                 {"STREAMS", "streams", VIEW_COUNT, NULL},
+                {"ID", "id", VIEW_TEXT, NULL},
+                {"PATH", "path", VIEW_TEXT, NULL},
                 {"OLD-PID", "old_pid", VIEW_COUNT, NULL},
             },
     };
@@ -232,6 +306,24 @@ const struct command proxy_commands[] = {
         .options = {SHOW_OPTIONS},
         .method = "show.servers",
         .view = view_servers,
+    },
+    {
+        .words = {"show", "failures"},
+        .help = "recent failures, each with its party and its cause",
+        .example = "weirctl show failures --watch",
+        .options = {SHOW_OPTIONS, &option_limit},
+        .method = "show.failures",
+        .view = view_failures,
+        .run = show_ranking,
+    },
+    {
+        .words = {"show", "busiest"},
+        .help = "the clients and paths with the most recent requests",
+        .example = "weirctl show busiest --limit 5",
+        .options = {SHOW_OPTIONS, &option_limit},
+        .method = "show.busiest",
+        .view = view_busiest,
+        .run = show_ranking,
     },
     {
         .words = {"show", "connections"},

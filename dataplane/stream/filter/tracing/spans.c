@@ -154,12 +154,14 @@ static const char *attempt_error(const struct attempt_entry *attempt, char statu
     static const char *const failures[OUTCOMES] = {[OUTCOME_TIMEOUT] = "timeout",
                                                    [OUTCOME_REFUSED] = "connection_refused",
                                                    [OUTCOME_RESET] = "connection_reset"};
+    if (attempt->ending.cause == CAUSE_TLS)
+        return "tls";
     if (failures[attempt->outcome])
         return failures[attempt->outcome];
-    if (attempt->outcome == OUTCOME_ERROR && attempt->status < 500)
+    if (attempt->outcome == OUTCOME_ERROR && attempt->ending.status < 500)
         return "invalid_response";
-    snprintf(status, 8, "%u", attempt->status);
-    return attempt->status >= 400 ? status : NULL;
+    snprintf(status, 8, "%u", attempt->ending.status);
+    return attempt->ending.status >= 400 ? status : NULL;
 }
 
 static void add_server(struct encoder *encoder, const struct server *server)
@@ -200,9 +202,15 @@ static void encode_attempt(struct encoder *encoder, const struct attempt_entry *
         .error = attempt_error(attempt, status),
     };
     size_t span = begin_span(encoder, client);
-    add_method_and_status(encoder, attempt->status);
+    add_method_and_status(encoder, attempt->ending.status);
     if (attempt->server)
         add_server(encoder, attempt->server);
+    if (attempt->ending.cause) {
+        add_string(encoder, "weir.party", party_name(ending_party(&attempt->ending)));
+        add_string(encoder, "weir.phase", phase_name((enum phase)attempt->ending.phase));
+        add_string(encoder, "weir.cause", cause_name((enum cause)attempt->ending.cause));
+        add_string(encoder, "weir.detail", attempt->ending.detail);
+    }
     if (attempt->number > 0)
         otlp_add_number(&encoder->writer, "http.request.resend_count", attempt->number);
     otlp_span_end(&encoder->writer, span);

@@ -102,11 +102,14 @@ static void failed(struct connection *connection, enum connection_fault fault)
         [CONNECTION_RESET] = "connection reset; check `tls` if this persists",
         [CONNECTION_BROKEN] = "TLS error; check whether the store needs `certificate-file`",
         [CONNECTION_NO_PORTS] = "no local port is free",
-        [CONNECTION_NO_RESOURCES] = "out of memory or file descriptors",
+        [CONNECTION_NO_DESCRIPTORS] = "out of file descriptors",
+        [CONNECTION_NO_RESOURCES] = "out of memory",
     };
-    const char *handshake = tls_handshake_fault(connection);
-    if (handshake && (fault == CONNECTION_BROKEN || fault == CONNECTION_RESET))
-        fail(connection->context, "TLS handshake failed", span_of_string(handshake));
+    const struct connection_failure failure = connection_failure_of(connection, fault);
+    if (failure.in_handshake)
+        fail(connection->context, "TLS handshake failed", span_of_string(failure.detail));
+    else if (fault == CONNECTION_UNREACHABLE && failure.detail)
+        fail(connection->context, errors[fault], span_of_string(failure.detail));
     else
         fail_plainly(connection->context, errors[fault]);
 }

@@ -1,0 +1,115 @@
+// The stream plane's recent past as JSON: its latencies, its failures, and its busiest clients and
+// paths. Shapes are documented in docs/reference/weirctl-json.md.
+#include <stdlib.h>
+#include <string.h>
+
+#include "dataplane/daemon/control/show_priv.h"
+
+#define ROWS_DEFAULT 20
+
+static json_t *seconds_ago(uint64_t then_ns)
+{
+    const uint64_t now_ns = clock_monotonic_ns();
+    return number(now_ns > then_ns ? (now_ns - then_ns) / NANOSECONDS_PER_SECOND : 0);
+}
+
+json_t *show_with_window(const struct daemon *daemon, json_t *result)
+{
+    const uint64_t now_ns = clock_monotonic_ns();
+    const uint64_t window_ns = min_u64(recent_window_ns(now_ns), now_ns - daemon->started_ns);
+    set_number(result, "window_s", (window_ns / NANOSECONDS_PER_SECOND) + 1);
+    return result;
+}
+
+void show_set_latency(json_t *item, const struct recent_view *view)
+{
+    const struct histogram *first_byte = &view->latencies[RECENT_FIRST_BYTE];
+    const struct histogram *whole = &view->latencies[RECENT_WHOLE];
+    json_object_set_new(item, "first_byte_p50_us", quantile(first_byte, 0.5));
+    json_object_set_new(item, "first_byte_p99_us", quantile(first_byte, 0.99));
+    json_object_set_new(item, "p50_us", quantile(whole, 0.5));
+    json_object_set_new(item, "p99_us", quantile(whole, 0.99));
+    json_object_set_new(item, "slowest_us",
+                        histogram_count(first_byte) + histogram_count(whole) > 0
+                            ? json_real((double)view->slowest_ns / NANOSECONDS_PER_MICROSECOND)
+                            : json_null());
+}
+
+static json_t *describe(const struct failure *failure, uint64_t failed_ns)
+{
+    const struct ending *ending = &failure->ending;
+    const enum cause cause = (enum cause)ending->cause;
+    return json_pack("{s:s, s:s, s:s, s:o, s:s, s:o}", "party", party_name(failure_party(failure)),
+                     "phase", phase_name((enum phase)ending->phase), "cause",
+                     cause ? cause_name(cause) : refusal_name(failure->refusal), "detail",
+                     ending->detail          ? json_string(ending->detail)
+                     : cause == CAUSE_STATUS ? json_sprintf("status %u", ending->status)
+                                             : json_null(),
+                     "help", cause ? cause_help(cause) : refusal_help(failure->refusal), "ago_s",
+                     seconds_ago(failed_ns));
+}
+
+json_t *show_last_failure(const struct recent_view *view)
+{
+    return view->failed_ns
+               ? describe(&(struct failure){.ending = view->last_failure}, view->failed_ns)
+               : json_null();
+}
+
+static json_t *failure_item(const struct ranking_entry *entry)
+{
+    const struct failure failure = recent_failure_of(entry);
+    json_t *item = describe(&failure, entry->last_ns);
+    json_object_update_new(item, json_pack("{s:s?, s:s?, s:s?, s:s?}", "listener", failure.listener,
+                                           "route", failure.route, "backend", failure.backend,
+                                           "server", failure.server));
+    return item;
+}
+
+// A client of a Unix socket has no address.
+static json_t *client_item(const struct ranking_entry *entry)
+{
+    struct ip_address address;
+    memcpy(&address, entry->key, sizeof(address));
+    bool has_none = span_is_zero(span_of(&address, sizeof(address)));
+    return json_pack("{s:o}", "client", has_none ? json_null() : address_text(&address));
+}
+
+static json_t *path_item(const struct ranking_entry *entry)
+{
+    char text[RANKING_KEY_SIZE + 1] = "";
+    memcpy(text, entry->key, entry->size);
+    return json_pack("{s:o}", "path", ipc_text(text));
+}
+
+// Appends the most frequent entries to `list`, and returns that.
+static json_t *add_rows(json_t *list, const struct daemon *daemon, const json_t *arguments,
+                        enum recent_ranking which, json_t *(*item_of)(const struct ranking_entry *))
+{
+    const size_t limit = (size_t)ipc_number_or(arguments, "limit", ROWS_DEFAULT);
+    size_t count;
+    struct ranking_entry *entries = streams_read_ranking(daemon->streams, which, &count);
+    for (size_t i = 0; i < MIN(count, limit); i++) {
+        json_t *item = item_of(&entries[i]);
+        set_number(item, "count", entries[i].counts[0]);
+        json_array_append_new(list, item);
+    }
+    free(entries);
+    return list;
+}
+
+void show_failures(void *daemon, const json_t *arguments, struct ipc_reply *reply)
+{
+    json_t *failures = add_rows(json_array(), daemon, arguments, RECENT_FAILURES, failure_item);
+    add_rows(failures, daemon, arguments, RECENT_CLIENT_FAILURES, failure_item);
+    reply->result = show_with_window(daemon, json_pack("{s:o}", "failures", failures));
+}
+
+void show_busiest(void *daemon, const json_t *arguments, struct ipc_reply *reply)
+{
+    reply->result = show_with_window(
+        daemon,
+        json_pack("{s:o, s:o}", "clients",
+                  add_rows(json_array(), daemon, arguments, RECENT_CLIENTS, client_item), "paths",
+                  add_rows(json_array(), daemon, arguments, RECENT_PATHS, path_item)));
+}

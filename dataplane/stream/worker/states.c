@@ -1,0 +1,65 @@
+// The states of backends and servers as metrics. They come from the functions of `weirctl show`, so
+// the two cannot disagree. Each object has one sample, whose label changes with its state.
+#include <stdio.h>
+#include <string.h>
+
+#include "dataplane/stream/worker/streams_priv.h"
+
+// The main thread has the slots of the access log's thread, which counts nothing of servers.
+static uint64_t *gauge(const struct streams *streams, enum stream_counter family, uint32_t slot)
+{
+    return stats_slot(ledger_stats(streams->ledger), family, streams->worker_count, slot);
+}
+
+// `server` is NULL for a backend. Returns true if it had another state.
+static bool publish(struct streams *streams, uint32_t slot, const char *backend, const char *server,
+                    const char *state)
+{
+    const enum stream_counter family = server ? STREAM_SERVER_STATE : STREAM_BACKEND_STATE;
+    struct published_state *published =
+        server ? &streams->server_states[slot] : &streams->backend_states[slot];
+    const char *before = published->state;
+    *published = (struct published_state){state, streams->states_round};
+    if (before && strcmp(before, state) == 0)
+        return false;
+    char label[STATS_LABEL_SIZE];
+    (void)snprintf(label, sizeof(label), "backend=\"%s%s%s\",state=\"%s\"", backend,
+                   server ? "\",server=\"" : "", server ? server : "", state);
+    stats_set(gauge(streams, family, slot), 1);
+    stats_set_label(ledger_stats(streams->ledger), family, slot, label);
+    return before != NULL;
+}
+
+static void hide_removed(struct streams *streams, enum stream_counter family,
+                         struct published_state *states)
+{
+    const uint32_t used = stats_reader_labels_used(streams_stats(streams), family);
+    for (uint32_t slot = 0; slot < used; slot++) {
+        if (!states[slot].state || states[slot].round == streams->states_round)
+            continue;
+        states[slot].state = NULL;
+        stats_set_label(ledger_stats(streams->ledger), family, slot, "");
+    }
+}
+
+void streams_publish_states(struct streams *streams)
+{
+    streams->states_round++;
+    for (uint32_t i = 0, index = 0; i < streams->config->backend_count; i++) {
+        const struct config_backend *backend = &streams->config->backends[i];
+        const uint32_t slot = streams_slot(streams, LEDGER_BACKEND, i);
+        struct streams_backend_view view;
+        streams_backend_view(streams, i, index, &view);
+        stats_set(gauge(streams, STREAM_BACKEND_DOWN, slot), view.down);
+        (void)publish(streams, slot, backend->name, NULL, view.state);
+        for (uint32_t j = 0; j < backend->server_count; j++, index++) {
+            const uint32_t of_server = streams_slot(streams, LEDGER_SERVER, index);
+            struct streams_server_view server;
+            streams_server_view(streams, &backend->servers[j], of_server, &server);
+            if (publish(streams, of_server, backend->name, backend->servers[j].name, server.state))
+                stats_add(gauge(streams, STREAM_SERVER_CHANGES, of_server), 1);
+        }
+    }
+    hide_removed(streams, STREAM_BACKEND_STATE, streams->backend_states);
+    hide_removed(streams, STREAM_SERVER_STATE, streams->server_states);
+}

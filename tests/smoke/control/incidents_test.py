@@ -1,0 +1,353 @@
+"""Each incident raises its alert, and the command in that alert's text names the party and the
+cause. Healthy oddities raise nothing."""
+
+import os
+import pathlib
+import re
+import signal
+import socket
+import time
+
+import harness
+from certificates import backdate
+from cluster import Cluster, in_namespace
+from incidents import BAD, GOOD, NOBODY, Scene
+from lab import wait_until
+from networks import Routed
+from plane import TAP, Plane, best_driver
+from streams import HOST, backend
+
+QUICK = {"slow-threshold": "50ms"}
+PATIENT = {"slow-threshold": "3s"}  # a busy machine does not take that long by itself
+TOO_LONG_S = 3.2
+
+
+def incident(alert, output):
+    """`output` is a pattern for a line of what the alert's command prints."""
+    def decorate(stage):
+        def test(self):
+            scene = Scene(self)
+            stage(scene)
+            wait_until(lambda: alert in scene.alerts(), 60, alert)
+            printed = scene.follow(alert)
+            self.assertTrue(re.search(output, printed), printed)
+        return test
+    return decorate
+
+
+def oddity(stage):
+    """The stage returns False if the oddity happens only once."""
+    def test(self):
+        scene = Scene(self)
+        lasts = stage(scene) is not False
+        wait_until(lambda: not scene.plane.ask("show", "connections")["connections"], 30,
+                   "the end of all requests")
+        self.assertEqual(set(), scene.alerts(lasts))
+    return test
+
+
+def failure(party, phase, cause, rest=""):
+    return rf"\n *\d+ .*\b{party} +{phase} +{cause} .*{rest}"
+
+
+def at(*addresses, **more):
+    return {"servers": [{"name": f"s{i}", "address": address}
+                        for i, address in enumerate(addresses, 1)], **more}
+
+
+def fails(path, app, alert, *output):
+    def stage(scene):
+        scene.start(app)
+        scene.get(path)
+    return incident(alert, failure(*output))(stage)
+
+
+def expired(scene, name):
+    pair = scene.authority.issue(name)
+    backdate(pair, 60, ends_days_earlier=40, signer=scene.authority.key)
+    return pair
+
+
+def start_with_tls(scene, certificate=None, **tls):
+    scene.start(listener={"tls": {"certificates": ["site"], **tls}},
+                certificates=[{"name": "site", **(certificate or scene.authority.issue("site"))}])
+
+
+def start_packet_plane(scene, driver):
+    network = Routed(scene.lab, members=1)
+    config = network.configuration(driver)
+    network.serve(config, "web", 80)
+    scene.watch(scene.test.plane(network, config, driver))
+    return network
+
+
+def flood_a_paused_worker(scene, driver):
+    network = start_packet_plane(scene, driver)
+
+    def counted():
+        port = scene.plane.ask("show", "ports")["ports"][0]
+        return port["rx_packets"] + port["rx_missed"]
+    before = counted()
+    mac = scene.plane.ask("show", "ports")["ports"][0]["mac"].replace(":", "")
+    with network.client.entered(), socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as wire:
+        wire.bind((network.client.interfaces()[-1], 0))
+        scene.plane.process.signal(signal.SIGSTOP)
+        for number in range(10000):
+            wire.send(bytes.fromhex(mac + "02000000000188b5") + bytes(46))
+            if number % 50 == 0:  # a full veth would drop packets on the sender's side
+                time.sleep(0.001)
+        scene.plane.process.signal(signal.SIGCONT)
+    wait_until(lambda: 9000 <= counted() - before <= 10100, 30, "each packet to be counted once")
+
+
+class Incidents(harness.LabTest):
+    test_an_application_fails = fails(
+        "/status/500", {}, "WeirHighErrorRate", "server", "response", "error-status", "status 500")
+    test_a_server_times_out = fails(
+        "/hang", {"timeout": "100ms"}, "WeirHighErrorRate", "server", "response", "timeout", "s1")
+    test_a_server_speaks_no_http = fails(
+        "/garbage", {}, "WeirHighErrorRate", "server", "response", "invalid-response")
+    test_responses_break_off = fails("/cut", {}, "WeirServerFailing", "server", "body", "closed")
+    test_a_server_has_no_route = fails(
+        "/", at("192.0.2.1:80"), "WeirServerFailing", "network", "connect", "unreachable",
+        "ENETUNREACH")
+
+    @incident("WeirHighLatency", failure("server", "response", "no-response", "site +app +s1"))
+    def test_a_route_hangs(scene):
+        scene.start(route=QUICK)
+        clients = scene.hang()
+        time.sleep(0.3)  # the clients' patience
+        for client in clients:
+            client.close()
+
+    @incident("WeirHighLatency", failure("server", "response", "slow", "site +app +s2"))
+    def test_a_server_is_slow(scene):
+        scene.start(backend("app", GOOD, BAD, balancer="round-robin"), QUICK)
+        scene.get("/slow/0.1", 6)
+
+    @incident("WeirHighErrorRate", failure("server", "connect", "refused", "site +app +s1"))
+    def test_a_small_site_is_dead_beside_a_large_one(scene):
+        scene.start(backend("app", NOBODY))
+        scene.get("/shop", 100)
+        scene.get("/", 2)
+
+    @incident("WeirServerFailing", failure("server", "response", "closed", "app +s2"))
+    def test_retries_hide_a_crash_loop(scene):
+        scene.start(backend("app", GOOD, BAD, balancer="round-robin"))
+        scene.get("/crash", 6)
+
+    @incident("WeirServerFailing", failure("network", "connect", "connect-timeout"))
+    def test_a_firewall_drops_the_syn(scene):
+        scene.start({"connections": {"connect-timeout": "100ms"}})
+        scene.here.run("nft", "add table inet t; add chain inet t c { type filter hook input "
+                       f"priority 0; }}; add rule inet t c tcp dport {BAD} drop")
+        scene.get("/", 2)
+
+    @incident("WeirServerFailing", failure("server", "handshake", "handshake-timeout"))
+    def test_a_server_accepts_and_stays_silent(scene):
+        with scene.here.entered():
+            scene.test.enterContext(socket.create_server((HOST, NOBODY)))
+        scene.start(backend("app", NOBODY, connections={"tls": "on", "connect-timeout": "300ms"}))
+        scene.get("/", 2)
+
+    @incident("WeirServerFailing", failure("network", "connect", "unreachable", "EADDRNOTAVAIL"))
+    def test_the_host_has_no_ipv6(scene):
+        scene.here.silence("lo")
+        scene.start(at(f"[::1]:{GOOD}", f"{HOST}:{GOOD}", balancer="round-robin"))
+        scene.get("/")
+
+    @incident("WeirHostShortage", failure("host", "connect", "no-ports"))
+    def test_local_ports_run_out(scene):
+        scene.start()
+        late, _ = scene.connect(), scene.test.enterContext(scene.hang(1)[0])
+        taken = scene.here.run("ss", "-Htn", "dport", f":{BAD}").stdout.split()[3].split(":")[1]
+        scene.here.sysctl(f"net.ipv4.ip_local_port_range={taken} {taken}")
+        with late:
+            late.sendall(b"GET / HTTP/1.1\r\nHost: site\r\n\r\n")
+            late.recv(1)
+        scene.here.sysctl("net.ipv4.ip_local_port_range=32768 60999")
+
+    @incident("WeirBackendOverloaded", failure("server", "request", "waited-long", "site +app"))
+    def test_the_queue_is_full(scene):
+        scene.start({"total-requests": 1, "queue-timeout": "50ms"})
+        with scene.hang(1)[0]:
+            scene.get("/")
+
+    @incident("WeirHighErrorRate", failure("server", "handshake", "tls", "has expired"))
+    def test_a_servers_certificate_has_expired(scene):
+        scene.serve(NOBODY, expired(scene, "app"))
+        scene.start(backend("app", NOBODY, connections={"tls": "on", "sni": "app",
+                                                        "ca-file": scene.authority.file}))
+        scene.get("/")
+
+    @incident("WeirClientCertificatesRefused", failure("client", "handshake", "tls", "has expired"))
+    def test_a_clients_certificate_has_expired(scene):
+        start_with_tls(scene, **{"client-certificate": "required",
+                                 "client-ca-file": scene.authority.file})
+        scene.visit_with(expired(scene, "partner"))
+        scene.plane.process.wait_for_words('why="certificate has expired"')
+
+    @incident("WeirCertificateExpires", r"\nsite .*expired")
+    def test_the_own_certificate_has_expired(scene):
+        start_with_tls(scene, expired(scene, "site"))
+
+    @incident("WeirServerDown", r"\bs2 .*down .*refused")
+    def test_a_server_fails_its_checks(scene):
+        scene.start(backend("app", GOOD, NOBODY, health={"check": "tcp", "interval": "100ms"}))
+
+    @incident("WeirBackendDown", r"\napp .*down .*does not resolve")
+    def test_a_name_has_no_address(scene):
+        scene.start(at("gone.example:80"))
+
+    @incident("WeirNameUnresolved", "app.example does not resolve")
+    def test_a_name_stops_resolving(scene):
+        hosts = pathlib.Path(scene.lab.path("hosts"))
+        hosts.write_text(f"{HOST} app.example\n", encoding="utf-8")
+        scene.start(at(f"app.example:{GOOD}"), under=[
+            "sh", "-c", f'mount --bind {hosts} /etc/hosts && exec "$@"', "sh"])
+        scene.test.assertEqual(set(), scene.alerts())
+        hosts.write_text("", encoding="utf-8")
+
+    @incident("WeirDiscoveryStale", r"stale .*\napp: .*No such file")
+    def test_discovery_is_stale(scene):
+        servers = pathlib.Path(scene.lab.path("servers.yaml"))
+        servers.write_text(f"- {{address: {HOST}, port: {GOOD}}}\n", encoding="utf-8")
+        scene.start({"discover": {"file": str(servers)}})
+        scene.test.assertRegex(scene.ctl("show", "status"),
+                               "no effect.*; run weirctl config commit")
+        scene.ctl("config", "commit", scene.plane.file)
+        wait_until(lambda: "found" in scene.ctl("show", "discovery"), 30, "the servers")
+        servers.unlink()
+
+    @incident("WeirReloadFailed", r"last reload failed: .*unknown key in routes\[\].error-pages")
+    def test_a_reload_fails(scene):
+        scene.start()
+        scene.config["routes"][0]["error-pages"] = [{"oops": 1}]
+        scene.plane.write(scene.config)
+        scene.ctl("reload")
+
+    @incident("WeirDataPlaneDown", "data plane is not running")
+    def test_the_data_plane_is_gone(scene):
+        scene.start()
+        scene.plane.stop()
+
+    @incident("WeirCacheDiskFailed", "out of service.*No such file")
+    def test_the_disk_of_the_cache_is_gone(scene):
+        scene.start(route={"cache": "on"}, cache={
+            "memory": "16MiB", "disk": {"path": scene.lab.path("gone/cache"), "size": "16MiB"}})
+
+    @incident("WeirRateLimitStoreFailing", "connection refused")
+    def test_the_store_of_rate_limits_is_gone(scene):
+        scene.start(route={"rate-limits": ["api"]}, **{
+            "rate-limits": [{"name": "api", "rate": "100/m"}],
+            "rate-limit-store": {"address": f"{HOST}:{NOBODY}"}})
+        scene.get("/")
+
+    @incident("WeirClusterNoLeader", r"\nm2 .*unreachable")
+    def test_the_quorum_is_lost(scene):
+        os.mkdir(scene.lab.path("cluster"))
+        with scene.here.entered():
+            cluster = Cluster(harness.BUILD, in_namespace(scene.here), scene.lab.path("cluster"), 2)
+            cluster.agree()
+        scene.plane = Plane(scene.here, harness.BUILD, {})
+        scene.control, scene.before = cluster.members[0], {}
+        cluster.members[1].kill()
+
+    @incident("WeirLinkDown", r"\nfront .*down")
+    def test_a_cable_is_pulled(scene):
+        network = start_packet_plane(scene, best_driver())
+        wire = network.wires[0] + ("-tap" if best_driver() == TAP else "")
+        scene.wait_for_metric("weir_port_link_up", 2)
+        scene.wait_for_metric(r'weir_member_state.*"active"', 2)
+        network.plane.ip("link", "set", wire, "down")
+
+    @incident("WeirPacketsMissed", r"\nfront .* [1-9]\d{3} ")
+    def test_a_packet_worker_falls_behind(scene):
+        flood_a_paused_worker(scene, best_driver())
+
+    @incident("WeirPacketsMissed", r"\nfront .* [1-9]\d{3} ")
+    def test_a_packet_worker_falls_behind_a_tap(scene):
+        flood_a_paused_worker(scene, TAP)
+
+
+class Oddities(harness.LabTest):
+    @oddity
+    def test_slow_uploads_downloads_and_websockets(scene):
+        scene.start(route=PATIENT)
+        with scene.connect() as upload, scene.connect() as download, scene.connect() as tunnel:
+            upload.sendall(b"POST / HTTP/1.1\r\nHost: site\r\nContent-Length: 2\r\n\r\na")
+            download.sendall(b"GET /large HTTP/1.0\r\n\r\n")
+            tunnel.sendall(b"GET /socket HTTP/1.1\r\nHost: site\r\nConnection: upgrade\r\n"
+                           b"Upgrade: x\r\n\r\n")
+            scene.test.assertIn(b" 101 ", tunnel.recv(999))
+            time.sleep(TOO_LONG_S)
+            scene.test.assertRegex(scene.ctl("show", "connections"),
+                                   r"reading +site .* \w{32} +/\n")
+            upload.sendall(b"b")
+            scene.test.assertIn(b" 200 ", upload.recv(999))
+            while download.recv(1 << 20):
+                pass
+        wait_until(lambda: scene.plane.ask("show", "servers")["servers"][1]["requests"] == 3, 30,
+                   "the end of the tunnel")
+        scene.test.assertLess(scene.plane.ask("show", "servers")["servers"][1]["slowest_us"], 3e6)
+
+    @oddity
+    def test_long_polls_on_a_marked_route(scene):
+        scene.start(route={"slow-threshold": "1h"})
+        clients = scene.hang()
+        time.sleep(1.2)  # longer than the default
+        for client in clients:
+            client.close()
+        scene.wait_for_metric("weir_route_requests_total", 5)
+
+    @oddity
+    def test_scanners(scene):
+        start_with_tls(scene, **{"client-certificate": "required",
+                                 "client-ca-file": scene.authority.file})
+        for probe in 5 * [b"GET /.env HTTP/1.1\r\n\r\n", b"\x16\x03\x01\0\4junk", b""]:
+            with scene.connect() as client:
+                client.sendall(probe)
+        wait_until(lambda: "plain HTTP on a TLS port" in scene.ctl("show", "failures"), 30,
+                   "a probe")
+
+    @oddity
+    def test_missing_pages_and_a_rare_error(scene):
+        scene.start(route=PATIENT, app=backend("app", BAD))
+        scene.get("/status/404", 30)
+        scene.get("/status/500", 1)
+        scene.test.assertRegex(scene.ctl("show", "busiest"),
+                               rf"(?s)\n +31  {HOST}\n.*\n +30  {HOST}:8080/status/404\n")
+
+    @oddity
+    def test_a_drained_server_was_stopped(scene):
+        scene.start(backend("app", GOOD, BAD, health={"check": "tcp", "interval": "100ms"}),
+                    PATIENT)
+        scene.plane.ctl("drain", "app", "s2", "--local")
+        scene.bad.close()
+        wait_until(lambda: scene.plane.ask("show", "servers")["servers"][2]["why"], 30, "a check")
+        scene.wait_for_metric('weir_server_state.*"s2",state="drained"', 1)
+        scene.get("/")
+
+    @oddity
+    def test_a_rolling_deployment(scene):
+        scene.start(backend("app", BAD, NOBODY, balancer="round-robin"), PATIENT)
+        scene.get("/", 20)
+        scene.serve(NOBODY)
+        scene.config["backends"][1]["servers"].pop(0)
+        scene.plane.reload(scene.config)
+        scene.get("/", 20)
+        scene.wait_for_metric('weir_server_state.*"app"', 1)
+        return False
+
+    @oddity
+    def test_an_upgrade(scene):
+        scene.start(route=PATIENT)
+        scene.get("/")
+        harness.upgrade(scene.test, scene.plane)
+        scene.wait_for_metric("weir_route_requests_total", 0)
+        scene.wait_for_metric('weir_cluster_node_state.*"ok"', 1)
+        scene.get("/")
+
+
+if __name__ == "__main__":
+    harness.main()
