@@ -47,8 +47,8 @@ struct connection_failure connection_failure_of(const struct connection *connect
         failure.detail = strerrorname_np(socket->error);
     if (!tls)
         return failure;
-    failure.in_handshake = !tls->stands && fault != CONNECTION_REFUSED &&
-                           !(socket->error && fault != CONNECTION_RESET);
+    failure.in_handshake =
+        !tls->stands && (fault == CONNECTION_RESET || fault == CONNECTION_BROKEN);
     failure.refused_certificate = SSL_get_verify_result(tls->ssl) != X509_V_OK && !tls->stands;
     if (tls->reason)
         failure.detail = tls->reason;

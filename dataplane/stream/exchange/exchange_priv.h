@@ -219,7 +219,7 @@ static inline bool exchange_buffers(const struct exchange *exchange,
 // metrics.c
 
 // Counts an exchange that has ended.
-void exchange_count(const struct exchange *exchange);
+void exchange_count(struct exchange *exchange);
 
 // admit.c
 

@@ -11,22 +11,35 @@ static bool is_slow(const struct http_stream *stream, uint64_t responded_ns)
     return waited_ns > http_stream_slow_ns(stream);
 }
 
-// Records a request that has failed or was slow, unless an attempt has recorded the cause.
+// Returns the cause of a slow request, or CAUSE_NONE if an attempt or an error has it. A client
+// that gives up on such a request is not to blame.
+static enum cause find_delay(const struct http_stream *stream)
+{
+    const struct attempt *attempt = stream->attempt;
+    const bool gave_up = stream->refusal == REFUSAL_CLIENT_GONE && stream->status == 0;
+    if ((stream->refusal != REFUSAL_NONE && !gave_up) ||
+        attempt->waited_ns > http_stream_slow_ns(stream) || (stream->tries > 1 && !gave_up))
+        return CAUSE_NONE;
+    if (attempt->was_queued)
+        return CAUSE_QUEUED;
+    return gave_up && attempt->server ? CAUSE_NO_RESPONSE : CAUSE_DELAYED; // the cache fetches on
+}
+
 static void record_failure(const struct http_stream *stream, uint64_t now_ns)
 {
-    const enum refusal refusal = (enum refusal)stream->refusal;
-    const bool is_delay = refusal == REFUSAL_NONE;
-    if (is_delay ? stream->tries > 1 || stream->attempt->waited_ns > http_stream_slow_ns(stream)
-                 : attempt_explains(stream->attempt, refusal))
-        return;
-    const bool has_begun = !is_delay && stream->status && stream->status != refusal_status(refusal);
+    const enum refusal refusal = stream->delay ? REFUSAL_NONE : (enum refusal)stream->refusal;
+    const bool has_begun = refusal && stream->status && stream->status != refusal_status(refusal);
+    const bool has_server = stream->delay == CAUSE_NO_RESPONSE;
     const struct failure failure = {
-        .ending.cause = is_delay ? CAUSE_DELAYED : CAUSE_NONE,
-        .ending.phase = has_begun ? PHASE_BODY : PHASE_REQUEST,
+        .ending.cause = stream->delay,
+        .ending.phase = has_begun    ? PHASE_BODY
+                        : has_server ? PHASE_RESPONSE
+                                     : PHASE_REQUEST,
         .refusal = refusal,
         .listener = stream->listener->name,
         .route = stream->route ? stream->route->name : NULL,
         .backend = stream->backend ? stream->backend->config->name : NULL,
+        .server = has_server ? stream->attempt->last->config->name : NULL,
     };
     recent_add_failure(stream->env->counters->recent, &failure, now_ns);
 }
@@ -54,7 +67,7 @@ static void add_latency(const struct stream_counters *counters, uint32_t slot,
     recent_add_latency(counters->recent, RECENT_ROUTE, slot, latency, duration_ns, now_ns);
 }
 
-void exchange_count(const struct exchange *exchange)
+void exchange_count(struct exchange *exchange)
 {
     if (exchange->env->observer)
         return;
@@ -76,7 +89,10 @@ void exchange_count(const struct exchange *exchange)
     }
     const uint64_t responded_ns = times->responded_ns ? times->responded_ns : now_ns;
     const bool was_slow = is_slow(&exchange->stream, responded_ns);
-    if (exchange->stream.refusal != REFUSAL_NONE || was_slow)
+    const enum refusal refusal = (enum refusal)exchange->stream.refusal;
+    if (was_slow)
+        exchange->stream.delay = (uint8_t)find_delay(&exchange->stream);
+    if (exchange->stream.delay || (refusal && !attempt_explains(exchange->stream.attempt, refusal)))
         record_failure(&exchange->stream, now_ns);
     if (!exchange->stream.is_fragment)
         rank_request(&exchange->stream, now_ns);

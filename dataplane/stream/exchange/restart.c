@@ -55,7 +55,9 @@ static struct http_stream fresh_stream(const struct exchange *exchange)
         .authentication = {.spent_url_signature = stream->authentication.spent_url_signature,
                            .spent_request_signature =
                                stream->authentication.spent_request_signature},
-        .times = {.began_ns = stream->times.began_ns, .whole_ns = stream->times.whole_ns},
+        .times = {.began_ns = stream->times.began_ns,
+                  .whole_ns = stream->times.whole_ns,
+                  .ready_ns = stream->times.ready_ns},
         .sent_bytes = stream->sent_bytes,
         .grpc = stream->grpc,
         .grpc_status = GRPC_NO_STATUS,
@@ -139,6 +141,7 @@ bool exchange_restart(struct exchange *exchange)
     if (!env || !leads_elsewhere(exchange, env, &next) || !issue_receipts(exchange))
         return false;
     abandon_route(exchange);
+    next.attempts = exchange->stream.attempts;
     start_again(exchange, env, &next);
     return true;
 }

@@ -43,6 +43,16 @@ static void describe_request(const struct http_stream *stream, struct span *text
             (size_t)(request->query.at + request->query.size - request->path.at);
 }
 
+static void describe_failure(const struct http_stream *stream, struct span *texts)
+{
+    attempt_describe(stream->attempt, (enum refusal)stream->refusal, stream->attempts, texts);
+    if (!stream->delay || stream->refusal == REFUSAL_NONE)
+        return;
+    const struct ending delay = {.cause = stream->delay, .phase = PHASE_RESPONSE};
+    texts[ACCESS_PARTY] = span_of_string(party_name(ending_party(&delay)));
+    texts[ACCESS_DETAIL] = span_of_string(cause_name((enum cause)delay.cause));
+}
+
 static void done(struct http_stream *stream, void *state)
 {
     if (stream->is_fragment ||
@@ -90,7 +100,7 @@ static void done(struct http_stream *stream, void *state)
     };
     describe_request(stream, texts);
     if (stream->refusal != REFUSAL_NONE || stream->attempts)
-        attempt_describe(stream->attempt, (enum refusal)stream->refusal, stream->attempts, texts);
+        describe_failure(stream, texts);
     char trace_id[TRACE_ID_TEXT_SIZE];
     if (stream->tracing.context) {
         trace_id_format(stream->tracing.context->trace_id, trace_id);

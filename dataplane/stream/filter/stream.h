@@ -112,17 +112,18 @@ struct http_stream {
     char *script_root; // owned: `cgi.root` without symbolic links, or NULL
 
     struct http_stream_times times;
-    uint64_t body_bytes;      // of the request so far, without framing
-    uint64_t sent_bytes;      // of the response so far, with headers and framing
-    uint16_t status;          // sent to the client; 0: none yet
-    uint8_t refusal;          // enum refusal: the reason for the response and the log
-    uint8_t tries;            // attempts at all backends
-    uint8_t cache;            // enum cache_result
-    bool body_ended;          // `request_body` has, or has had, the last slice
-    bool is_fragment;         // the request comes from an ESI include
-    bool local;               // the response is Weir's own
-    bool grpc;                // the request is a gRPC call; the next three fields need this
-    bool grpc_open;           // its response has begun, and can end with trailers at any point
+    uint64_t body_bytes; // of the request so far, without framing
+    uint64_t sent_bytes; // of the response so far, with headers and framing
+    uint16_t status;     // sent to the client; 0: none yet
+    uint8_t refusal;     // enum refusal: the reason for the response and the log
+    uint8_t delay;       // enum cause: why it was slow, unless an attempt or an error explains that
+    uint8_t tries;       // attempts at all backends
+    uint8_t cache;       // enum cache_result
+    bool body_ended;     // `request_body` has, or has had, the last slice
+    bool is_fragment;    // the request comes from an ESI include
+    bool local;          // the response is Weir's own
+    bool grpc;           // the request is a gRPC call; the next three fields need this
+    bool grpc_open;      // its response has begun, and can end with trailers at any point
     bool client_deadline;     // `deadline_ns` comes from its `grpc-timeout`
     uint8_t grpc_status;      // enum grpc_status
     char id[REQUEST_ID_SIZE]; // generated request ID; starts with 0 if there is none

@@ -45,8 +45,10 @@ enum phase {
     X(DEADLINE, "deadline", CLIENT, ABANDONED, SERVER_LATE,                                       \
       "the client was too slow for a deadline, or its own has passed")                            \
     X(SLOW, "slow", SERVER, SUCCESS, NONE, "the server responded later than slow-threshold")      \
+    X(QUEUED, "queued", SERVER, SUCCESS, NONE,                                                    \
+      "the request was slow because all servers were full")                                       \
     X(DELAYED, "delayed", WEIR, SUCCESS, NONE,                                                    \
-      "the request was slow because of a queue, a login, a file or another request's fetch")      \
+      "the request was slow because of a login, a retry, a file or another request's fetch")      \
     X(NO_PORTS, "no-ports", HOST, ABANDONED, NO_PORTS, "no local port is free")                   \
     X(NO_DESCRIPTORS, "no-descriptors", HOST, ABANDONED, NO_DESCRIPTORS,                          \
       "the limit of open files is reached")                                                       \
@@ -79,10 +81,10 @@ static inline bool cause_is_shortage(enum cause cause)
     return cause >= CAUSE_NO_PORTS;
 }
 
-// These two end no attempt. They are only listed beside the failures.
+// These end no attempt. They are only listed beside the failures.
 static inline bool cause_is_delay(enum cause cause)
 {
-    return cause == CAUSE_SLOW || cause == CAUSE_DELAYED;
+    return cause >= CAUSE_SLOW && cause <= CAUSE_DELAYED;
 }
 
 // What the policies of the backend make of a failure. `is_connected`: the request may have left.

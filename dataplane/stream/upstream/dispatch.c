@@ -19,6 +19,7 @@ static void set_queued(struct dispatch *dispatch, bool queued)
     if (dispatch->queued == queued)
         return;
     dispatch->queued = queued;
+    dispatch->attempt.was_queued = true;
     stats_add(&dispatch->backend->counts->waiting, queued ? 1 : UINT64_MAX);
 }
 

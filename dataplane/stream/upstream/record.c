@@ -114,9 +114,16 @@ static void complete_ending(struct dispatch *dispatch, enum outcome outcome)
     if (outcome_is_failure(outcome) || has_error) {
         ending->cause = CAUSE_STATUS;
         ending->phase = PHASE_RESPONSE;
+        ending->detail = ending->status < 500 ? "a gRPC error" : NULL;
     } else if (!attempt->answered && attempt->waited_ns > dispatch->slow_ns) {
         ending->cause = CAUSE_NO_RESPONSE;
     }
+}
+
+// The policies take a failed handshake for a reset, and excuse any close of a reused connection.
+static enum outcome label_of(enum cause cause, enum outcome outcome)
+{
+    return cause == CAUSE_TLS ? OUTCOME_ERROR : cause == CAUSE_CLOSED ? OUTCOME_RESET : outcome;
 }
 
 void dispatch_record(struct dispatch *dispatch, enum outcome outcome)
@@ -126,9 +133,7 @@ void dispatch_record(struct dispatch *dispatch, enum outcome outcome)
     const uint64_t now_ns = dispatch_now_ns(dispatch);
     complete_ending(dispatch, outcome);
     const enum cause cause = (enum cause)attempt->ending.cause;
-    // A failed handshake is no reset, although the policies treat it as one.
-    stats_add(&server->backend->counters
-                   ->server_requests[server->slot][cause == CAUSE_TLS ? OUTCOME_ERROR : outcome],
+    stats_add(&server->backend->counters->server_requests[server->slot][label_of(cause, outcome)],
               1);
     // The server would have taken at least this long.
     const bool is_unanswered =

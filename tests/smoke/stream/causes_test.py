@@ -4,7 +4,7 @@ import socket
 
 import harness
 from incidents import BAD, GOOD, NOBODY, Scene
-from lab import own_processor
+from lab import own_processor, wait_until
 from streams import HOST, backend, request_once, wait_for_records
 
 REQUEST = b"GET / HTTP/1.1\r\nHost: site\r\n\r\n"
@@ -79,6 +79,15 @@ class Causes(harness.LabTest):
         server = scene.plane.ask("show", "servers")["servers"][1]
         self.assertIsNone(server["last_failure"])
         self.assertIsNotNone(server["first_byte_p99_us"])
+
+    def test_one_that_gives_up_in_the_queue_is_not_to_blame_either(self):
+        scene = self.start({"total-requests": 1, "queue-timeout": "5m"}, {"slow-threshold": "1ms"})
+        with scene.hang(1)[0]:
+            with scene.connect() as client:
+                client.sendall(REQUEST)
+                wait_until(lambda: "queued" in scene.ctl("show", "connections"), 30, "the queue")
+            record, = wait_for_records(self.log)
+            self.assertEqual(("server", "queued"), (record["party"], record["detail"]))
 
     def test_the_cache_says_why_it_stored_nothing_and_counts_no_miss_as_a_hit(self):
         scene = self.start(route={"cache": "on"}, cache={"memory": "16MiB"})

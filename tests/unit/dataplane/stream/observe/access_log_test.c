@@ -266,7 +266,7 @@ static void woken(void *context)
 {
 }
 
-struct ending {
+struct log_end {
     struct access_log *log;
     struct feed *feed;
     bool had_all; // the durable log, when the access log was gone
@@ -275,7 +275,7 @@ struct ending {
 
 static void *end_log(void *context)
 {
-    struct ending *ending = context;
+    struct log_end *ending = context;
     access_log_destroy(ending->log);
     ending->had_all = feed_is_idle(ending->feed);
     ending->ended = true;
@@ -287,7 +287,7 @@ static void the_last_lines_get_to_their_topic(void **state)
     struct subject *subject = *state;
     struct small_log log;
     struct access_file *file;
-    struct ending ending = {.log = subject->log};
+    struct log_end ending = {.log = subject->log};
     pthread_t thread;
     char why[ERRBUF_SIZE];
     const struct config_access_log config = {.topic = "t", .format = json};
