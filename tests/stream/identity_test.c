@@ -126,7 +126,8 @@ static void the_log_names_the_user(void **unused)
     RIG_AWAIT(is_logged("- - a\\x20\\\"b ["));
     configure("json", "", "", "");
     assert_int_equal(status_of(WRONG, "401 No"), 401);
-    RIG_AWAIT(is_logged("\"http_version\":\"1.1\",\"authentication\":\"invalid\"}"));
+    RIG_AWAIT(
+        is_logged("\"http_version\":\"1.1\",\"authentication\":\"invalid\",\"party\":\"client\"}"));
 }
 
 static void a_tunnel_keeps_the_user_and_the_claims(void **unused)

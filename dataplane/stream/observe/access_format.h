@@ -48,11 +48,11 @@
 // ACCESS_FIELD_NAME and ACCESS_NAME. X(NAME, name, size limit, whether the text is JSON already)
 #define ACCESS_OPTIONAL_LIST(X)                        \
     X(USER, "user", ACCESS_TEXT_MAX, false)            \
+    FEATURE_LOG_FIELDS(X)                              \
     X(PARTY, "party", 16, false)                       \
     X(DETAIL, "detail", ACCESS_TEXT_MAX, false)        \
     X(ATTEMPTS, "attempts", ACCESS_ATTEMPTS_MAX, true) \
-    X(CACHE_REASON, "cache_reason", 32, false)         \
-    FEATURE_LOG_FIELDS(X)
+    X(CACHE_REASON, "cache_reason", 32, false)
 
 #define ACCESS_FIELD_ENUMERATOR(field, name)           field,
 #define ACCESS_OPTIONAL_FIELD(id, name, size, is_json) ACCESS_FIELD_##id,

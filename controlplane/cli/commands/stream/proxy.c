@@ -174,13 +174,21 @@ static enum error view_busiest(const json_t *result, bool all, FILE *out, FILE *
     static const struct view clients = {
         .rows = "clients",
         .none = "no recent clients",
-        .columns = {{"REQUESTS", "count", VIEW_COUNT, NULL}, {"CLIENT", "client", VIEW_TEXT, NULL}},
+        .columns =
+            {
+                {"REQUESTS", "count", VIEW_COUNT, NULL},
+                {"CLIENT", "client", VIEW_TEXT, NULL},
+            },
     };
     static const struct view paths = {
         .rows = "paths",
         .recent = "counts",
         .none = "no recent requests",
-        .columns = {{"REQUESTS", "count", VIEW_COUNT, NULL}, {"PATH", "path", VIEW_TEXT, NULL}},
+        .columns =
+            {
+                {"REQUESTS", "count", VIEW_COUNT, NULL},
+                {"PATH", "path", VIEW_TEXT, NULL},
+            },
     };
     enum error error = view_print(&clients, result, all, out, notes);
     return error ? error : view_print_below(&paths, result, all, out, notes);

@@ -29,11 +29,11 @@ static void shows_connections_and_remarks_that_there_are_more(void **state)
                 "\"request_age_ms\":null,\"age_s\":2,\"requests\":0,\"received_bytes\":0,"
                 "\"sent_bytes\":0,\"worker\":1}],\"more\":true}",
         .out = "CLIENT          LISTENER  TLS  STATE              ROUTE  BACKEND  SERVER  "
-               "REQUEST-AGE  AGE    REQUESTS  RECEIVED     SENT  WORKER  HTTP  STREAMS\n"
+               "REQUEST-AGE  AGE    REQUESTS  RECEIVED     SENT  WORKER  HTTP  STREAMS  ID  PATH\n"
                "192.0.2.1:4711  web       1.3  awaiting-response  -      app      s1             "
-               "1.5s  1m 1s         3     512 B  2.0 KiB       0  2           4\n"
+               "1.5s  1m 1s         3     512 B  2.0 KiB       0  2           4  -   -\n"
                "-               unix      -    idle               -      -        -                "
-               " -  2s            0       0 B      0 B       1  -           -\n",
+               " -  2s            0       0 B      0 B       1  -           -  -   -\n",
         .notes = "there are more connections: raise --limit, or filter with --listener, --backend "
                  "or --client\n",
     };
@@ -51,17 +51,17 @@ static void shows_how_servers_stand_and_why(void **state)
                 "{\"backend\":\"app\",\"name\":\"b\",\"address\":\"/run/b\",\"port\":0,"
                 "\"state\":\"active\",\"why\":null,\"since_s\":null,\"active\":0,\"requests\":0,"
                 "\"errors\":0,\"ejections\":0,\"breaker_openings\":0,\"first_byte_p99_us\":null,"
-                "\"p50_us\":null,\"p99_us\":null}]}",
+                "\"p50_us\":null,\"p99_us\":null}],\"window_s\":70}",
         .out = "BACKEND  SERVER  ADDRESS      STATE         FOR    REASON           ACTIVE  "
                "REQUESTS  ERRORS  REFUSED  TIMEOUTS  RESETS  EJECTIONS  OPENINGS  "
-               "FIRST-BYTE-P99-US  P50-US  P99-US\n"
+               "FIRST-BYTE-P99-US  P50-US  P99-US  SLOWEST-US  LAST-FAILURE\n"
                "app      a       10.0.0.1:80  breaker-open  1m 1s  errors in a row       1         "
                "9       5        1         2       0          0         1               20.5    "
-               "10.0    21.0\n"
+               "10.0    21.0           -  -\n"
                "app      b       /run/b       active        -      -                     0         "
                "0       0        -         -       -          0         0                  -       "
-               "-       -\n",
-        .notes = "",
+               "-       -           -  -\n",
+        .notes = "latencies cover the last 70 s\n",
     };
     assert_view(view_of("show servers"), &expected);
 }

@@ -305,9 +305,9 @@ static void says_who_is_down_and_what_panics(void **state)
     static const struct view_case backends = {
         .json = "{\"backends\":[{\"name\":\"app\",\"panics\":true,\"state\":\"down\"}]}",
         .out = "BACKEND  BALANCER  STATE  FOR  REASON  SERVERS  USABLE  ACTIVE  WAITING  REQUESTS  "
-               "UNSERVED  ERRORS  RETRIES  FALLBACKS  P50-US  P99-US\n"
+               "UNSERVED  ERRORS  RETRIES  FALLBACKS  P50-US  P99-US  SLOWEST-US\n"
                "app      -         down   -    -             -       -       -        -         -  "
-               "       -       -        -          -       -       -\n",
+               "       -       -        -          -       -       -           -\n",
         .notes = "backend app is in panic mode: too few servers are healthy, so all are used\n",
     };
     assert_view(view_of("show pools"), &pools);
@@ -430,9 +430,9 @@ static void shows_how_long_handshakes_take(void **state)
             "{\"members\":[{\"pool\":\"web\",\"member\":\"s1\",\"handshakes\":12,\"p50_us\":101.26,"
             "\"p90_us\":200,\"p99_us\":1000.5},{\"pool\":\"web\",\"member\":\"s2\","
             "\"handshakes\":0}]}",
-        .out = "POOL  SERVER  HANDSHAKES  P50-US  P90-US  P99-US\n"
-               "web   s1              12   101.3   200.0  1000.5\n"
-               "web   s2               0       -       -       -\n",
+        .out = "POOL  SERVER  HANDSHAKES  P50-US  P90-US  P99-US  SLOWEST-US\n"
+               "web   s1              12   101.3   200.0  1000.5           -\n"
+               "web   s2               0       -       -       -           -\n",
         .notes = "",
     };
     assert_view(view_of("show handshakes"), &expected);

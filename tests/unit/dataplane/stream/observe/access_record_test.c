@@ -67,7 +67,7 @@ static void json_parses_whatever_strangers_sent(void **state)
         struct span texts[ACCESS_TEXTS];
         for (uint32_t i = 0; i < ACCESS_TEXTS; i++)
             texts[i] = span_of(hostile + from, size - from);
-        texts[ACCESS_WAF_DETAILS] = span_of_string("{}"); // the firewall escapes this one
+        texts[ACCESS_WAF_DETAILS] = texts[ACCESS_ATTEMPTS] = span_of_string("{}"); // JSON already
         write_line("json", texts);
         json_error_t error;
         json_t *object = json_loads(line, JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &error);
@@ -89,7 +89,7 @@ static void what_is_too_long_is_cut(void **state)
     struct span texts[ACCESS_TEXTS];
     for (uint32_t i = 0; i < ACCESS_TEXTS; i++)
         texts[i] = span_of(bytes, sizeof(bytes));
-    texts[ACCESS_WAF_DETAILS] = span_of_string("{}");
+    texts[ACCESS_WAF_DETAILS] = texts[ACCESS_ATTEMPTS] = span_of_string("{}");
     write_line("json", texts);
     json_t *object = json_loads(line, JSON_ALLOW_NUL, NULL);
     assert_int_equal(json_string_length(json_object_get(object, "path")), ACCESS_TARGET_MAX);
