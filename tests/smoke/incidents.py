@@ -37,14 +37,15 @@ class Origin(http_server.Handler):
     def do_GET(self):
         self.rfile.read(int(self.headers.get("Content-Length", 0)))
         words = self.path.split("/")[1:] if self.server.port == BAD else [""]
-        self.close_connection = words[0] in ("crash", "garbage", "cut", "hang", "socket")
+        self.close_connection = words[0] in ("crash", "garbage", "cut", "stall", "hang", "socket")
         if words[0] == "hang":
             self.server.hanging.release()
             self.rfile.read(1)
         elif words[0] == "garbage":
             self.wfile.write(b"SSH-2.0-OpenSSH_9.2\r\n\r\n")
-        elif words[0] == "cut":
+        elif words[0] in ("cut", "stall"):
             self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhalf")
+            self.rfile.read(words[0] == "stall")
         elif words[0] == "socket":
             self.wfile.write(b"HTTP/1.1 101 OK\r\nConnection: upgrade\r\nUpgrade: x\r\n\r\n")
             self.rfile.read(1)

@@ -5,8 +5,6 @@
 
 #include "dataplane/daemon/control/show_priv.h"
 
-#define ROWS_DEFAULT 20
-
 static json_t *seconds_ago(uint64_t then_ns)
 {
     const uint64_t now_ns = clock_monotonic_ns();
@@ -82,11 +80,13 @@ static json_t *path_item(const struct ranking_entry *entry)
     return json_pack("{s:o}", "path", ipc_text(text));
 }
 
-// Appends the most frequent entries to `list`, and returns that.
-static json_t *add_rows(json_t *list, const struct daemon *daemon, const json_t *arguments,
-                        enum recent_ranking which, json_t *(*item_of)(const struct ranking_entry *))
+// Appends the most frequent entries to a list of the result. Sets its `more` if there are others.
+static void add_rows(json_t *result, const char *key, const struct daemon *daemon,
+                     const json_t *arguments, enum recent_ranking which,
+                     json_t *(*item_of)(const struct ranking_entry *))
 {
-    const size_t limit = (size_t)ipc_number_or(arguments, "limit", ROWS_DEFAULT);
+    const size_t limit = (size_t)ipc_number_or(arguments, "limit", IPC_ROWS_DEFAULT);
+    json_t *list = get_or_add(result, key, json_array);
     size_t count;
     struct ranking_entry *entries = streams_read_ranking(daemon->streams, which, &count);
     for (size_t i = 0; i < MIN(count, limit); i++) {
@@ -95,21 +95,19 @@ static json_t *add_rows(json_t *list, const struct daemon *daemon, const json_t 
         json_array_append_new(list, item);
     }
     free(entries);
-    return list;
+    json_object_set_new(result, "more", json_boolean(count > limit || get_flag(result, "more")));
 }
 
 void show_failures(void *daemon, const json_t *arguments, struct ipc_reply *reply)
 {
-    json_t *failures = add_rows(json_array(), daemon, arguments, RECENT_FAILURES, failure_item);
-    add_rows(failures, daemon, arguments, RECENT_CLIENT_FAILURES, failure_item);
-    reply->result = show_with_window(daemon, json_pack("{s:o}", "failures", failures));
+    reply->result = show_with_window(daemon, json_object());
+    add_rows(reply->result, "failures", daemon, arguments, RECENT_FAILURES, failure_item);
+    add_rows(reply->result, "failures", daemon, arguments, RECENT_CLIENT_FAILURES, failure_item);
 }
 
 void show_busiest(void *daemon, const json_t *arguments, struct ipc_reply *reply)
 {
-    reply->result = show_with_window(
-        daemon,
-        json_pack("{s:o, s:o}", "clients",
-                  add_rows(json_array(), daemon, arguments, RECENT_CLIENTS, client_item), "paths",
-                  add_rows(json_array(), daemon, arguments, RECENT_PATHS, path_item)));
+    reply->result = show_with_window(daemon, json_object());
+    add_rows(reply->result, "clients", daemon, arguments, RECENT_CLIENTS, client_item);
+    add_rows(reply->result, "paths", daemon, arguments, RECENT_PATHS, path_item);
 }

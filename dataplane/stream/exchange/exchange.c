@@ -178,6 +178,8 @@ void exchange_respond(struct exchange *exchange, const struct config_answer *ans
         return;
     exchange_stop_handler(exchange);
     ensure_chain(exchange);
+    if (answer->status >= 400) // before an error page changes the route
+        exchange_record_failure(exchange);
     if (answer->status >= 400 && !answer->body && !answer->to &&
         hops_take_error_page(exchange, answer->status))
         return;

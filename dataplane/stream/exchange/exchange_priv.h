@@ -220,6 +220,8 @@ static inline bool exchange_buffers(const struct exchange *exchange,
 
 // Counts an exchange that has ended.
 void exchange_count(struct exchange *exchange);
+// Lists the error or the delay of a request among the recent failures, unless that has been done.
+void exchange_record_failure(struct exchange *exchange);
 
 // admit.c
 

@@ -8,7 +8,8 @@ static bool is_slow(const struct http_stream *stream, uint64_t responded_ns)
 {
     uint64_t waited_ns = stream->times.ready_ns ? elapsed_ns(stream->times.ready_ns, responded_ns)
                                                 : stream->attempt->waited_ns;
-    return waited_ns > http_stream_slow_ns(stream);
+    return waited_ns > http_stream_slow_ns(stream) ||
+           stream->attempt->ending.cause == CAUSE_NO_RESPONSE;
 }
 
 // Returns the cause of a slow request, or CAUSE_NONE if an attempt or an error has it. A client
@@ -25,9 +26,15 @@ static enum cause find_delay(const struct http_stream *stream)
     return gave_up && attempt->server ? CAUSE_NO_RESPONSE : CAUSE_DELAYED; // the cache fetches on
 }
 
-static void record_failure(const struct http_stream *stream, uint64_t now_ns)
+void exchange_record_failure(struct exchange *exchange)
 {
+    struct http_stream *stream = &exchange->stream;
     const enum refusal refusal = stream->delay ? REFUSAL_NONE : (enum refusal)stream->refusal;
+    if (exchange->env->observer || stream->is_recorded || !(refusal || stream->delay))
+        return;
+    stream->is_recorded = true;
+    if (refusal && attempt_explains(stream->attempt, refusal))
+        return;
     const bool has_begun = refusal && stream->status && stream->status != refusal_status(refusal);
     const bool has_server = stream->delay == CAUSE_NO_RESPONSE;
     const struct failure failure = {
@@ -41,7 +48,7 @@ static void record_failure(const struct http_stream *stream, uint64_t now_ns)
         .backend = stream->backend ? stream->backend->config->name : NULL,
         .server = has_server ? stream->attempt->last->config->name : NULL,
     };
-    recent_add_failure(stream->env->counters->recent, &failure, now_ns);
+    recent_add_failure(stream->env->counters->recent, &failure, http_stream_now_ns(stream));
 }
 
 static void rank_request(const struct http_stream *stream, uint64_t now_ns)
@@ -89,11 +96,9 @@ void exchange_count(struct exchange *exchange)
     }
     const uint64_t responded_ns = times->responded_ns ? times->responded_ns : now_ns;
     const bool was_slow = is_slow(&exchange->stream, responded_ns);
-    const enum refusal refusal = (enum refusal)exchange->stream.refusal;
     if (was_slow)
         exchange->stream.delay = (uint8_t)find_delay(&exchange->stream);
-    if (exchange->stream.delay || (refusal && !attempt_explains(exchange->stream.attempt, refusal)))
-        record_failure(&exchange->stream, now_ns);
+    exchange_record_failure(exchange);
     if (!exchange->stream.is_fragment)
         rank_request(&exchange->stream, now_ns);
     transport_note_server_time(exchange->stream.env->transport,

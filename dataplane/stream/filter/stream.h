@@ -120,6 +120,7 @@ struct http_stream {
     uint8_t tries;       // attempts at all backends
     uint8_t cache;       // enum cache_result
     bool body_ended;     // `request_body` has, or has had, the last slice
+    bool is_recorded;    // see exchange_record_failure()
     bool is_fragment;    // the request comes from an ESI include
     bool local;          // the response is Weir's own
     bool grpc;           // the request is a gRPC call; the next three fields need this

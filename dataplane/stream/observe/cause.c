@@ -49,8 +49,8 @@ enum party ending_party(const struct ending *ending)
 enum refusal ending_refusal(const struct ending *ending)
 {
     enum cause cause = (enum cause)ending->cause;
-    if (ending->phase == PHASE_BODY && cause != CAUSE_NONE && cause != CAUSE_STATUS &&
-        !cause_is_shortage(cause))
+    if (ending->phase == PHASE_BODY && causes[cause].refusal != REFUSAL_NONE &&
+        cause != CAUSE_NO_RESPONSE && !cause_is_shortage(cause))
         return REFUSAL_SERVER_GONE;
     bool is_lost = cause == CAUSE_UNREACHABLE && ending->phase > PHASE_HANDSHAKE;
     return is_lost ? REFUSAL_SERVER_FAILED : causes[cause].refusal;

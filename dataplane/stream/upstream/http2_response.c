@@ -142,5 +142,8 @@ void stream_reset(struct http2_stream *stream, enum http2_cause cause)
     else
         upstream_fail(
             upstream,
-            (struct ending){.cause = cause == HTTP2_CAUSE_RESET ? CAUSE_RESET : CAUSE_CLOSED});
+            (struct ending){.cause = cause == HTTP2_CAUSE_RESET ? CAUSE_RESET : CAUSE_CLOSED,
+                            .detail = cause == HTTP2_CAUSE_RESET
+                                          ? NULL
+                                          : upstream->session->http2.goaway_error});
 }

@@ -109,6 +109,15 @@ static void set_cause(struct upstream *upstream, struct ending ending)
     own->phase = is_early ? ending.phase : (uint8_t)phase_of(upstream);
 }
 
+// Returns true if the server owes the rest of a body, and has long sent nothing. A body without a
+// length may be a stream that is quiet.
+static bool has_stalled(const struct upstream *upstream)
+{
+    const uint64_t resumed_ns = upstream->dispatch.attempt.resumed_ns;
+    return resumed_ns && upstream->response.body == HTTP_BODY_LENGTH &&
+           now_of(upstream) - resumed_ns > upstream->dispatch.slow_ns;
+}
+
 static void end_attempt(struct upstream *upstream, enum outcome outcome, bool persists)
 {
     struct attempt *attempt = &upstream->dispatch.attempt;
@@ -117,7 +126,10 @@ static void end_attempt(struct upstream *upstream, enum outcome outcome, bool pe
         attempt->asked_ns = now_of(upstream);
         outcome = outcome == OUTCOME_TIMEOUT ? OUTCOME_ABANDONED : outcome;
     }
-    if (attempt->ending.cause == CAUSE_NONE)
+    if (attempt->ending.cause == CAUSE_NONE && outcome == OUTCOME_ABANDONED &&
+        has_stalled(upstream))
+        attempt->ending.cause = CAUSE_NO_RESPONSE;
+    else if (attempt->ending.cause == CAUSE_NONE)
         attempt->ending.phase = (uint8_t)phase_of(upstream);
     else if (attempt->ending.cause == CAUSE_TIMEOUT && outcome == OUTCOME_ABANDONED)
         attempt->ending.cause = CAUSE_DEADLINE;
@@ -355,30 +367,34 @@ bool upstream_retry_status(struct upstream *upstream)
     return true;
 }
 
-// A server that had read the request has acknowledged it by the time of its FIN. A reset is the
-// reply to data that it has not read.
-static bool has_crossed_close(const struct upstream *upstream, enum cause cause)
+static enum cause cause_if_stale(const struct upstream *upstream, enum staleness staleness,
+                                 enum cause cause)
 {
-    return upstream->connection && now_of(upstream) - upstream->asked_ns < CROSSING_NS &&
-           (cause == CAUSE_RESET || connection_unacknowledged(own_connection(upstream)) > 0);
+    if (upstream->session && staleness != STALE_SENT) {
+        bool is_refused =
+            upstream->http2.cause == HTTP2_CAUSE_REFUSED && !upstream->session->http2.draining;
+        return is_refused || upstream->needs_http1 || staleness == STALE_REFUSED ? CAUSE_DECLINED
+                                                                                 : CAUSE_IDLE_CLOSE;
+    }
+    // A server that has read the request acknowledges it no later than with its FIN. A reset is the
+    // reply to data that it has not read.
+    bool has_crossed =
+        upstream->connection && now_of(upstream) - upstream->asked_ns < CROSSING_NS &&
+        (cause == CAUSE_RESET || connection_unacknowledged(own_connection(upstream)) > 0);
+    return staleness == STALE_UNSENT || has_crossed ? CAUSE_IDLE_CLOSE : cause;
 }
 
 void upstream_fail(struct upstream *upstream, struct ending ending)
 {
     enum outcome outcome = cause_outcome((enum cause)ending.cause, upstream->established);
     struct retry_facts facts = facts_of(upstream, outcome);
-    enum staleness staleness =
-        upstream->codec && outcome == OUTCOME_RESET && !facts.answered && facts.kept
-            ? upstream->codec->staleness(upstream)
-            : STALE_NO;
-    if (staleness == STALE_REFUSED)
-        ending = (struct ending){.cause = CAUSE_DECLINED};
-    else if (upstream->needs_http1 && staleness == STALE_UNSENT)
-        ending = (struct ending){.cause = CAUSE_DECLINED, .detail = "HTTP_1_1_REQUIRED"};
-    else if (ending.cause != CAUSE_TLS &&
-             (staleness == STALE_UNSENT ||
-              (staleness == STALE_SENT && has_crossed_close(upstream, (enum cause)ending.cause))))
-        ending.cause = CAUSE_IDLE_CLOSE;
+    enum staleness staleness = upstream->codec && outcome == OUTCOME_RESET && !facts.answered
+                                   ? upstream->codec->staleness(upstream)
+                                   : STALE_NO;
+    if (staleness != STALE_NO && ending.cause != CAUSE_TLS)
+        ending.cause = (uint8_t)cause_if_stale(upstream, staleness, (enum cause)ending.cause);
+    if (!facts.kept) // it cannot be sent again
+        staleness = STALE_NO;
     if (staleness == STALE_UNSENT ||
         (staleness == STALE_SENT && facts.idempotent && !facts.client_closed)) {
         resend(upstream, staleness, ending);

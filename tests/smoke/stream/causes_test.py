@@ -1,6 +1,7 @@
 """The access log and the views name each attempt's cause."""
 
 import socket
+import struct
 
 import harness
 from incidents import BAD, GOOD, NOBODY, Scene
@@ -9,6 +10,7 @@ from streams import HOST, backend, request_once, wait_for_records
 
 REQUEST = b"GET / HTTP/1.1\r\nHost: site\r\n\r\n"
 RESPONSE = b"HTTP/1.1 204 OK\r\n\r\n"
+RESET = struct.pack("ii", 1, 0)  # for SO_LINGER
 
 
 def in_order(*ports):
@@ -56,7 +58,7 @@ class Causes(harness.LabTest):
                 server.recv(999)
                 server.sendall(RESPONSE)
                 client.recv(999)
-                client.sendall(REQUEST.replace(b"GET", b"POST"))
+                client.sendall(b"POST / HTTP/1.1\r\nHost: site\r\nContent-Length: 1\r\n\r\na")
                 end(server)
             self.assertIn(b" 502 ", client.recv(999))
         return wait_for_records(self.log, status=502)[0]
@@ -72,7 +74,7 @@ class Causes(harness.LabTest):
     def test_a_client_that_leaves_at_once_is_not_the_servers_fault(self):
         scene = self.start(route={"slow-threshold": "1h"})
         client, = scene.hang(1)
-        client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, bytes([1] + 7 * [0]))
+        client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, RESET)
         client.close()
         record, = wait_for_records(self.log)
         self.assertEqual(("client-gone", "client"), (record["refusal"], record["party"]))
@@ -88,6 +90,32 @@ class Causes(harness.LabTest):
                 wait_until(lambda: "queued" in scene.ctl("show", "connections"), 30, "the queue")
             record, = wait_for_records(self.log)
             self.assertEqual(("server", "queued"), (record["party"], record["detail"]))
+
+    def test_nor_is_one_that_gives_up_on_a_stalled_body(self):
+        scene = self.start(route={"slow-threshold": "1ms"})
+        with scene.connect() as client:
+            client.sendall(REQUEST.replace(b"/ ", b"/stall "))
+            self.assertIn(b" 200 ", client.recv(999))
+            wait_until(lambda: "sending" in scene.ctl("show", "connections"), 30, "the body")
+            client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, RESET)
+        record, = wait_for_records(self.log)
+        self.assertEqual(("server", "body"), (record["party"], record["attempts"][0]["phase"]))
+
+    def test_an_error_page_does_not_take_over_the_failure(self):
+        page = {"status": 502, "reroute": {"path": "/shop"}}
+        scene = self.start(backend("app", NOBODY), {"error-pages": [page], "slow-threshold": "1h"})
+        scene.get("/", 1)
+        wait_for_records(self.log, status=502)
+        self.assertEqual([("site", "refused")], [(each["route"], each["cause"]) for each in
+                                                 scene.plane.ask("show", "failures")["failures"]])
+
+    def test_a_list_that_is_cut_says_so(self):
+        scene = self.start(route={"slow-threshold": "1h"})
+        scene.get("/status/500", 1)
+        scene.get("/cut", 1)
+        wait_for_records(self.log, 2)
+        self.assertIn("raise --limit", scene.ctl("show", "failures", "--limit", "1"))
+        self.assertNotIn("raise --limit", scene.ctl("show", "failures"))
 
     def test_the_cache_says_why_it_stored_nothing_and_counts_no_miss_as_a_hit(self):
         scene = self.start(route={"cache": "on"}, cache={"memory": "16MiB"})

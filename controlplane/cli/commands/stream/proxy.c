@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/ipc/json_get.h"
-#include "base/ipc/json_set.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/client/scope.h"
 #include "controlplane/cli/client/show.h"
@@ -14,6 +13,9 @@ static const struct option_rule option_backend = {
 static const struct option_rule option_server = {"--server", "NAME", OPTION_TEXT,
                                                  .names = {"show.servers", "servers", NULL},
                                                  .help = "only connections to this server"};
+
+static const struct option_rule option_top = {
+    "--top", "N", OPTION_NUMBER, 10, .max = 256, .help = "print the N busiest of each [10]"};
 
 static enum error view_listeners(const json_t *result, bool all, FILE *out, FILE *notes)
 {
@@ -166,7 +168,10 @@ static enum error view_failures(const json_t *result, bool all, FILE *out, FILE 
                 {"MEANING", "help", VIEW_TEXT, NULL},
             },
     };
-    return view_print(&view, result, all, out, notes);
+    enum error error = view_print(&view, result, all, out, notes);
+    if (get_flag(result, "more"))
+        fputs("there are more failures: raise --limit\n", notes);
+    return error;
 }
 
 static enum error view_busiest(const json_t *result, bool all, FILE *out, FILE *notes)
@@ -194,12 +199,16 @@ static enum error view_busiest(const json_t *result, bool all, FILE *out, FILE *
     return error ? error : view_print_below(&paths, result, all, out, notes);
 }
 
-static enum cli_exit show_ranking(const struct invocation *invocation)
+static enum cli_exit show_failures(const struct invocation *invocation)
 {
-    json_t *arguments = json_object();
-    if (options_given(invocation->options, &option_limit))
-        set_number(arguments, "limit", options_number(invocation->options, &option_limit));
-    return show_packed(invocation, arguments);
+    json_int_t limit = (json_int_t)options_number(invocation->options, &option_limit);
+    return show_packed(invocation, json_pack("{sI}", "limit", limit));
+}
+
+static enum cli_exit show_busiest(const struct invocation *invocation)
+{
+    json_int_t limit = (json_int_t)options_number(invocation->options, &option_top);
+    return show_packed(invocation, json_pack("{sI}", "limit", limit));
 }
 
 // The JSON values are a stable interface; the table uses more descriptive names.
@@ -322,16 +331,16 @@ const struct command proxy_commands[] = {
         .options = {SHOW_OPTIONS, &option_limit},
         .method = "show.failures",
         .view = view_failures,
-        .run = show_ranking,
+        .run = show_failures,
     },
     {
         .words = {"show", "busiest"},
         .help = "the clients and paths with the most recent requests",
-        .example = "weirctl show busiest --limit 5",
-        .options = {SHOW_OPTIONS, &option_limit},
+        .example = "weirctl show busiest --top 5",
+        .options = {SHOW_OPTIONS, &option_top},
         .method = "show.busiest",
         .view = view_busiest,
-        .run = show_ranking,
+        .run = show_busiest,
     },
     {
         .words = {"show", "connections"},
