@@ -48,7 +48,7 @@ def dashboard_queries():
 def rule_queries():
     """With `bool` and any state, a comparison has a value even if the alert does not fire."""
     return [re.sub(r"(?<=\s)(==|<|>) ", r"\1 bool ", side).replace('state="down"', 'state!=""')
-            for rule in rules() for side in re.split(r"\s(?:unless|or)\s", rule["expr"])]
+            for rule in rules() for side in re.split(r" unless |\nor ", rule["expr"])]
 
 
 class Observability(harness.LabTest):
