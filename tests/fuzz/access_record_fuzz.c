@@ -15,7 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     size_t part = size / ACCESS_TEXTS;
     for (uint32_t i = 0; i < ACCESS_TEXTS; i++)
         texts[i] = span_of(data + i * part, i + 1 == ACCESS_TEXTS ? size - i * part : part);
-    texts[ACCESS_WAF_DETAILS] = span_of_string("{}"); // the firewall escapes this one
+    texts[ACCESS_WAF_DETAILS] = texts[ACCESS_ATTEMPTS] = span_of_string("{}"); // JSON already
     const struct access_record record = {&facts, texts, 0};
     static const char *const formats[] = {"json", "common", "{path} {user_agent} {claim:a}"};
     for (uint32_t i = 0; i < 3; i++) {
