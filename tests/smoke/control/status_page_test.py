@@ -519,6 +519,8 @@ class GuardedPair(harness.SharedLabTest):
         for status in 200, 204:
             self.second.reload({**{key: config[key] for key in config if key not in removed},
                                 "routes": [{"name": "all", "respond": {"status": status}}]})
+            wait_until(lambda: not self.second.ask("show", "status")["old_generations"], 30,
+                       "the release of the old configuration")
         self.browser.wait_for("main", "nothing to show")
         self.browser.click("nav [href='#cluster']")
         self.browser.wait_for("nav", "Routes Failover")
