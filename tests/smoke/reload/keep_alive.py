@@ -5,6 +5,7 @@ import contextlib
 import re
 import socket
 import ssl
+import time
 
 from reload import cases
 from reload.client import CLOSED, wait_for_close
@@ -12,6 +13,7 @@ from reload.client import CLOSED, wait_for_close
 HEADERS = {"Connection": None, "Under_Score": "1", "Padding": "x" * 2000}
 HOSTS = 10  # plus the round of the next request: the last byte of the source address
 CLOSE = "Connection: close\n"
+GRACE_SECONDS = 3  # how long the connections of a removed listener may start requests
 
 
 def is_last(response):
@@ -50,6 +52,9 @@ def send_next(client, connection):
         rule = cases.look_up("connections", client.case.path)
         text = last_exchange(client, connection)
         if rule == "moves":
+            is_late = time.monotonic() - client.rig.reload_began >= GRACE_SECONDS
+            if is_late and text.startswith(("closed", "HTTP/1.1 421")):
+                return send_next(client, None)
             return text.replace(CLOSE, "", 1) if is_last(text) else f"stays open: {text}", False
         if not (rule and is_last(text) and text.startswith(("closed", f"HTTP/1.1 {rule}"))):
             return text, False

@@ -10,6 +10,7 @@ import pathlib
 import re
 import ssl
 import threading
+import time
 
 from http_server import Server
 from lab import Lab, LabError, wait_until
@@ -58,7 +59,7 @@ class Rig:
 
     def __init__(self, build):
         self.build, self.stack, self.connecting = build, contextlib.ExitStack(), threading.Lock()
-        self.faults, self.plane = [], None
+        self.faults, self.plane, self.reload_began = [], None, None
         self.effects, self.client_effects = set(), set()  # the latter without `show` commands
         self.open, self.reused = {}, set()  # connections by case; the cases that have had one
         self.reconnected = []  # the cases whose connections the last reload has closed
@@ -247,6 +248,7 @@ class Rig:
         client = Client(self, self.witness, 0, 1)
         (state, quota), before = look(), counts()
         self.plane.write(self.configuration(batch, side, workers))
+        self.reload_began = time.monotonic()
         reload = self.pool.submit(self.plane.ctl, "reload")
         while concurrent.futures.wait([reload], 0.02).not_done:
             assert client.send("POST /").startswith("HTTP/1.1 200"), "the load has failed"
