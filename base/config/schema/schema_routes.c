@@ -516,10 +516,7 @@ static const struct schema_field route_fields[] = {
      .absent = "the listener's",
      .help = "Replaces the listener's `limits.upgrade-idle-timeout`."},
     {.key = "slow-threshold",
-     .type = SCHEMA_DURATION,
-     AT(config_http_route, slow_ns),
-     .least = MILLISECOND,
-     .most = 7 * DAY,
+     DURATION_AT(config_http_route, slow_ns, MILLISECOND, 7 * DAY),
      .absent = "1s",
      .help = "A longer wait for the response counts as [slow](../topics/monitoring.md#latency). "
              "Raise it for long polls."},

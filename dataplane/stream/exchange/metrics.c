@@ -65,15 +65,6 @@ static void rank_request(const struct http_stream *stream, uint64_t now_ns)
                        is_valid ? http_path(request) : none, count, now_ns);
 }
 
-static void add_latency(const struct stream_counters *counters, uint32_t slot,
-                        enum recent_latency latency, uint64_t duration_ns, uint64_t now_ns)
-{
-    struct histogram *totals =
-        latency == RECENT_WHOLE ? counters->route_whole : counters->route_first_byte;
-    histogram_add(&totals[slot].sum_ns, duration_ns);
-    recent_add_latency(counters->recent, RECENT_ROUTE, slot, latency, duration_ns, now_ns);
-}
-
 void exchange_count(struct exchange *exchange)
 {
     if (exchange->env->observer)
@@ -118,7 +109,8 @@ void exchange_count(struct exchange *exchange)
     }
     if (was_slow)
         stats_add(&counters->route_slow[slot], 1);
-    add_latency(counters, slot, RECENT_FIRST_BYTE, elapsed_ns(times->began_ns, responded_ns),
-                now_ns);
-    add_latency(counters, slot, RECENT_WHOLE, elapsed_ns(times->began_ns, now_ns), now_ns);
+    count_latency(counters, RECENT_ROUTE, slot, RECENT_FIRST_BYTE,
+                  elapsed_ns(times->began_ns, responded_ns), now_ns);
+    count_latency(counters, RECENT_ROUTE, slot, RECENT_WHOLE, elapsed_ns(times->began_ns, now_ns),
+                  now_ns);
 }

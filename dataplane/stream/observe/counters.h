@@ -141,7 +141,7 @@ enum ledger_kind {
       "Time that Weir waited for a server's response, including connecting.")                      \
     X(STREAM_SERVER_WHOLE, LEDGER_SERVER, 1, false, "weir_server_duration_seconds",                \
       STATS_HISTOGRAM, LEDGER_SERVER_SLOTS,                                                        \
-      "The same until the response's last byte, without waits for the client.")                    \
+      "Time until a server's last response byte, without waits for the client.")                   \
     X(STREAM_CERTIFICATE_EXPIRY, LEDGER_CERTIFICATE, 1, false,                                     \
       "weir_certificate_expiry_timestamp_seconds", STATS_GAUGE, LEDGER_CERTIFICATE_SLOTS,          \
       "Unix time at which a loaded certificate, or another one in its chain, expires.")            \

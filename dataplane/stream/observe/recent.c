@@ -10,7 +10,6 @@
 #include "base/hash/siphash.h"
 #include "base/os/clock.h"
 #include "base/os/pages.h"
-#include "dataplane/stream/observe/counters.h"
 
 // So many events of each second count one by one. Each further such number is sampled more thinly.
 #define EXACT_PER_SECOND 256U

@@ -6,6 +6,7 @@
 #include "base/stats/histogram.h"
 #include "base/wire/ip.h"
 #include "dataplane/stream/observe/cause.h"
+#include "dataplane/stream/observe/counters.h"
 #include "dataplane/stream/observe/ranking.h"
 
 struct recent;
@@ -59,6 +60,18 @@ uint32_t recent_sample_request(struct recent *recent, uint64_t now_ns);
 // `path` is empty for a connection without a request.
 void recent_add_request(struct recent *recent, const struct ip_address *client, struct span host,
                         struct span path, uint32_t count, uint64_t now_ns);
+
+// Adds a latency to the totals of the metrics and to the recent past.
+static inline void count_latency(const struct stream_counters *counters, enum recent_object object,
+                                 uint32_t slot, enum recent_latency latency, uint64_t duration_ns,
+                                 uint64_t now_ns)
+{
+    const bool is_route = object == RECENT_ROUTE;
+    struct histogram *whole = is_route ? counters->route_whole : counters->server_whole;
+    struct histogram *first = is_route ? counters->route_first_byte : counters->server_first_byte;
+    histogram_add(&(latency == RECENT_WHOLE ? whole : first)[slot].sum_ns, duration_ns);
+    recent_add_latency(counters->recent, object, slot, latency, duration_ns, now_ns);
+}
 
 // The main thread calls these.
 

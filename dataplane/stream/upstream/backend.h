@@ -193,7 +193,7 @@ static inline bool attempt_explains(const struct attempt *attempt, enum refusal 
     return attempt->ending.cause != CAUSE_NONE && ending_refusal(&attempt->ending) == refusal;
 }
 
-// Sets the texts of the access log that say who has caused an error, and how. `list` may be NULL.
+// Sets the access log's fields `party`, `detail` and `attempts`. `list` may be NULL.
 void attempt_describe(const struct attempt *attempt, enum refusal refusal, const char *list,
                       struct span *texts);
 

@@ -9,16 +9,6 @@
 
 #define ENTRY_SIZE_MAX 512U
 
-static void add_latency(const struct server *server, enum recent_latency latency,
-                        uint64_t duration_ns, uint64_t now_ns)
-{
-    const struct stream_counters *counters = server->backend->counters;
-    struct histogram *totals =
-        latency == RECENT_WHOLE ? counters->server_whole : counters->server_first_byte;
-    histogram_add(&totals[server->slot].sum_ns, duration_ns);
-    recent_add_latency(counters->recent, RECENT_SERVER, server->slot, latency, duration_ns, now_ns);
-}
-
 static void add_failure(const struct dispatch *dispatch, struct ending ending)
 {
     const struct server *server = dispatch->attempt.last;
@@ -36,7 +26,8 @@ void dispatch_answered(struct dispatch *dispatch, enum outcome outcome, uint16_t
     backend_answered(attempt, outcome, dispatch->set->pool->random, now_ns);
     attempt->ending.status = status;
     attempt->ending.phase = PHASE_BODY;
-    add_latency(attempt->server, RECENT_FIRST_BYTE, attempt->waited_ns, now_ns);
+    count_latency(attempt->server->backend->counters, RECENT_SERVER, attempt->server->slot,
+                  RECENT_FIRST_BYTE, attempt->waited_ns, now_ns);
     if (attempt->waited_ns > dispatch->slow_ns)
         add_failure(dispatch, (struct ending){.cause = CAUSE_SLOW,
                                               .phase = status ? PHASE_RESPONSE : PHASE_CONNECT});
@@ -130,20 +121,22 @@ void dispatch_record(struct dispatch *dispatch, enum outcome outcome)
 {
     struct attempt *attempt = &dispatch->attempt;
     const struct server *server = attempt->last;
+    const struct stream_counters *counters = server->backend->counters;
     const uint64_t now_ns = dispatch_now_ns(dispatch);
     complete_ending(dispatch, outcome);
     const enum cause cause = (enum cause)attempt->ending.cause;
-    stats_add(&server->backend->counters->server_requests[server->slot][label_of(cause, outcome)],
-              1);
+    stats_add(&counters->server_requests[server->slot][label_of(cause, outcome)], 1);
     // The server would have taken at least this long.
     const bool is_unanswered =
         !attempt->answered && attempt->ending.phase != PHASE_REQUEST &&
         (cause == CAUSE_NONE || cause == CAUSE_NO_RESPONSE || cause == CAUSE_TIMEOUT);
     if (is_unanswered)
-        add_latency(server, RECENT_FIRST_BYTE, attempt->waited_ns, now_ns);
+        count_latency(counters, RECENT_SERVER, server->slot, RECENT_FIRST_BYTE, attempt->waited_ns,
+                      now_ns);
     attempt_pause(attempt, true, now_ns);
     if (is_unanswered || outcome == OUTCOME_SUCCESS)
-        add_latency(server, RECENT_WHOLE, attempt->waited_ns + attempt->body_ns, now_ns);
+        count_latency(counters, RECENT_SERVER, server->slot, RECENT_WHOLE,
+                      attempt->waited_ns + attempt->body_ns, now_ns);
     if (cause != CAUSE_NONE)
         dispatch_record_failure(dispatch,
                                 cause == CAUSE_IDLE_CLOSE && !outcome_is_failure(outcome));

@@ -36,7 +36,7 @@ static const struct history {
     {{{9, "h/d/#", GUESSED}}, "h/d/1", {.is_likely = true, .is_proven = true}},
     {{{9, "h/d/#", GUESSED}}, "h/d/new", {0}},
     {{NEWS, {1, "h/feed", BY_304}}, "h/feed", {.is_likely = true, .is_proven = true}},
-    // The site stands in for a new directory.
+    // A new directory uses the site's score.
     {{NEWS}, "h/news/new/story/", {.is_likely = true}},
     {{NEWS}, "other/news/new/story/", {0}},
     {{{100, "h/news/#", STATED}}, "h/blog/new", {.is_likely = true}},
