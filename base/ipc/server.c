@@ -15,6 +15,7 @@
 #include "base/ipc/ipc_priv.h"
 #include "base/ipc/listener.h"
 #include "base/log.h"
+#include "base/os/acceptor.h"
 #include "base/os/clock.h"
 #include "base/os/file.h"
 
@@ -43,6 +44,7 @@ struct ipc_server {
     const char **method_names;        // owned; of `method_count`
     size_t method_count;
     struct ipc_listener listener;
+    struct acceptor acceptor;
     bool owns_path; // closing removes the socket's file
     int epoll_fd;
     struct ipc_server_counts counts;
@@ -89,6 +91,7 @@ static enum error ipc_server_start(const struct ipc_listener *listener,
     if (opened) {
         opened->listener = *listener;
         opened->epoll_fd = epoll_fd;
+        opened->acceptor = (struct acceptor){listener->fd, epoll_fd, LISTENER, 0};
         *server = opened;
     } else if (epoll_fd >= 0) {
         close(epoll_fd);
@@ -405,15 +408,9 @@ static uint32_t ipc_server_place(struct ipc_server *server, uint64_t now_ns)
 
 static void ipc_server_accept(struct ipc_server *server, uint64_t now_ns)
 {
-    int fd = accept4(server->listener.fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
-    if (fd < 0) {
-        static struct log_limit limit = LOG_LIMIT(1, 10ull * NANOSECONDS_PER_SECOND);
-        if (errno != EAGAIN && errno != EWOULDBLOCK && errno != EINTR && errno != ECONNABORTED)
-            log_limited(&limit, LOG_WARNING, "cannot accept a local client",
-                        LOG_STRING("socket", server->listener.address.sun_path),
-                        LOG_STRING("reason", strerror(errno)));
+    int fd = acceptor_take(&server->acceptor, ACCEPT_POSSIBLE, now_ns);
+    if (fd < 0)
         return;
-    }
     uint32_t place = ipc_server_place(server, now_ns);
     if (place == IPC_CLIENTS_MAX) {
         ipc_server_refuse(server, fd);
@@ -421,6 +418,7 @@ static void ipc_server_accept(struct ipc_server *server, uint64_t now_ns)
     }
     struct epoll_event event = {.events = EPOLLIN, .data.u32 = place};
     if (epoll_ctl(server->epoll_fd, EPOLL_CTL_ADD, fd, &event) != 0) {
+        acceptor_fail(&server->acceptor, errno, now_ns);
         close(fd);
         return;
     }
@@ -452,6 +450,7 @@ void ipc_server_close_idle(struct ipc_server *server)
 void ipc_server_turn(struct ipc_server *server, uint64_t now_ns)
 {
     struct epoll_event events[IPC_CLIENTS_MAX + 1];
+    acceptor_resume(&server->acceptor, now_ns);
     int count = epoll_wait(server->epoll_fd, events, IPC_CLIENTS_MAX + 1, 0);
     CHECK(count >= 0 || errno == EINTR);
     bool accepting = false;

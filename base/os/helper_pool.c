@@ -184,7 +184,6 @@ static void start_thread(struct priority_pool *pool)
 bool helper_job_submit(struct helper_inbox *inbox, struct helper_job *job, struct span source,
                        uint32_t share)
 {
-    pthread_once(&once, init_pools);
     struct priority_pool *pool = &pools[job->priority];
     struct helper_queue *queue =
         &pool->queues[siphash13(secret, source.data, source.size) % QUEUES];
@@ -228,6 +227,14 @@ void helper_job_cancel(struct helper_job *job)
 void helper_inbox_init(struct helper_inbox *inbox, void (*wake)(void *context), void *context)
 {
     *inbox = (struct helper_inbox){.wake = wake, .context = context};
+    // Each pool gets its first thread now. Later, a limit of processes may allow no more.
+    pthread_once(&once, init_pools);
+    pthread_mutex_lock(&lock);
+    for (uint32_t i = 0; i < HELPER_PRIORITIES; i++) {
+        if (pools[i].threads == 0)
+            start_thread(&pools[i]);
+    }
+    pthread_mutex_unlock(&lock);
 }
 
 bool helper_inbox_poll(struct helper_inbox *inbox)

@@ -14,12 +14,15 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/log.h"
 #include "base/os/clock.h"
+#include "base/ring/file_call_priv.h"
 #include "base/ring/setup_priv.h"
 
-#define GROUPS_MAX  8
-#define EARLY_BATCH 4U // measured: 8 gains less, and each submission costs a system call
-#define GAP_NS      (5 * NANOSECONDS_PER_MILLISECOND)
+#define GROUPS_MAX      8
+#define EARLY_BATCH     4U // measured: 8 gains less, and each submission costs a system call
+#define SUBMIT_RETRY_MS 10
+#define GAP_NS          (5 * NANOSECONDS_PER_MILLISECOND)
 
 // The kernel takes no more in one piece.
 #define PIN_PIECE (1ull << 30)
@@ -47,14 +50,31 @@ struct ring {
     uint32_t early_count;  // calls of ring_submit_early()
     const uint8_t *pinned; // in pieces of PIN_PIECE; borrowed
     size_t pinned_size;
+    struct pool file_calls;
 };
+
+// Takes the result of io_uring_enter(). Without memory, the kernel leaves entries in the queue.
+// They point to memory that is valid only in this turn, so the thread waits until they are taken.
+static void finish_submitting(struct ring *ring, int result)
+{
+    while (io_uring_sq_ready(&ring->uring) > 0) {
+        static struct log_limit limit = LOG_LIMIT(1, 10 * NANOSECONDS_PER_SECOND);
+        if (result < 0) {
+            log_limited(&limit, LOG_WARNING, "the kernel takes no io_uring operations",
+                        LOG_STRING("why", strerror(-result)),
+                        LOG_STRING("remedy", "check this host's memory"));
+            poll(NULL, 0, SUBMIT_RETRY_MS);
+        }
+        result = io_uring_submit(&ring->uring);
+    }
+}
 
 static struct io_uring_sqe *next_entry(struct ring *ring, struct ring_operation *operation)
 {
     struct io_uring_sqe *entry = io_uring_get_sqe(&ring->uring);
     if (__builtin_expect(!entry, 0)) {
         // Too many for one turn: those before go now. What they need no longer has to stay.
-        io_uring_submit(&ring->uring);
+        ring_submit(ring);
         entry = io_uring_get_sqe(&ring->uring);
         CHECK(entry);
     }
@@ -109,7 +129,7 @@ enum error ring_create(const struct ring_options *options, struct ring **ring, c
     struct ring *made = calloc(1, sizeof(*made));
     if (!made)
         return explain(ENOMEM, why);
-    int result = ring_setup(options, &made->uring);
+    int result = file_calls_init(&made->file_calls) ? -ENOMEM : ring_setup(options, &made->uring);
     if (result < 0)
         goto release;
     made->now_ns = options->now_ns;
@@ -127,6 +147,7 @@ enum error ring_create(const struct ring_options *options, struct ring **ring, c
 exit_ring:
     io_uring_queue_exit(&made->uring);
 release:
+    pool_fini(&made->file_calls);
     free(made);
     return explain(-result, why);
 }
@@ -139,6 +160,7 @@ void ring_destroy(struct ring *ring)
     for (uint16_t group = 0; group < ring->group_count; group++)
         free(ring->groups[group].shared);
     close(ring->wake_fd);
+    pool_fini(&ring->file_calls);
     free(ring);
 }
 
@@ -184,8 +206,9 @@ uint32_t ring_gather(struct ring *ring, uint32_t count, uint64_t wait_ns)
         .tv_sec = (int64_t)(wait_ns / NANOSECONDS_PER_SECOND),
         .tv_nsec = (int64_t)(wait_ns % NANOSECONDS_PER_SECOND),
     };
-    io_uring_submit_and_wait_timeout(&ring->uring, &first, count,
-                                     wait_ns == UINT64_MAX ? NULL : &wait, NULL);
+    int result = io_uring_submit_and_wait_timeout(&ring->uring, &first, count,
+                                                  wait_ns == UINT64_MAX ? NULL : &wait, NULL);
+    finish_submitting(ring, result);
     return call_back(ring);
 }
 
@@ -196,27 +219,26 @@ uint32_t ring_turn(struct ring *ring, uint64_t wait_ns)
     // The kernel's flags show whether it has completions, so a polling thread need not enter it.
     if (io_uring_sq_ready(&ring->uring) > 0 ||
         IO_URING_READ_ONCE(*ring->uring.sq.kflags) & (IORING_SQ_TASKRUN | IORING_SQ_CQ_OVERFLOW))
-        io_uring_submit_and_get_events(&ring->uring);
+        finish_submitting(ring, io_uring_submit_and_get_events(&ring->uring));
     return call_back(ring);
 }
 
 void ring_submit(struct ring *ring)
 {
-    if (io_uring_sq_ready(&ring->uring) > 0)
-        io_uring_submit(&ring->uring);
+    finish_submitting(ring, 0);
 }
 
 void ring_submit_early(struct ring *ring)
 {
     if (++ring->early_count % EARLY_BATCH == 0)
-        io_uring_submit(&ring->uring);
+        ring_submit(ring);
 }
 
 void ring_look(struct ring *ring, void (*seen)(struct ring_operation *operation))
 {
     uint32_t head;
     struct io_uring_cqe *entry;
-    io_uring_submit_and_get_events(&ring->uring);
+    finish_submitting(ring, io_uring_submit_and_get_events(&ring->uring));
     collect(ring);
     io_uring_for_each_cqe(&ring->uring, head, entry)
     {
@@ -265,13 +287,10 @@ void ring_buffers_give(struct ring_buffers *buffers, uint32_t number, uint8_t *m
     io_uring_buf_ring_advance(buffers->shared, 1);
 }
 
-void ring_accept(struct ring *ring, int fd, bool again, struct ring_operation *operation)
+void ring_accept(struct ring *ring, int fd, struct ring_operation *operation)
 {
-    struct io_uring_sqe *entry = next_entry(ring, operation);
-    if (again)
-        io_uring_prep_multishot_accept(entry, fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
-    else
-        io_uring_prep_accept(entry, fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    io_uring_prep_multishot_accept(next_entry(ring, operation), fd, NULL, NULL,
+                                   SOCK_NONBLOCK | SOCK_CLOEXEC);
 }
 
 void ring_connect(struct ring *ring, int fd, const struct sockaddr *address, socklen_t size,
@@ -322,14 +341,11 @@ void ring_send_zero_copy(struct ring *ring, int fd, const struct msghdr *message
     entry->ioprio |= IORING_SEND_ZC_REPORT_USAGE;
 }
 
-void ring_shutdown(struct ring *ring, int fd, int how, struct ring_operation *operation)
-{
-    io_uring_prep_shutdown(next_entry(ring, operation), fd, how);
-}
-
 void ring_close(struct ring *ring, int fd, struct ring_operation *operation)
 {
-    io_uring_prep_close(next_entry(ring, operation), fd);
+    struct io_uring_sqe *entry = next_entry(ring, operation);
+    io_uring_prep_close(entry, fd);
+    file_call_track(&ring->file_calls, entry, operation);
 }
 
 void ring_close_in_background(struct ring *ring, int fd)
@@ -337,6 +353,7 @@ void ring_close_in_background(struct ring *ring, int fd)
     struct io_uring_sqe *entry = next_entry(ring, NULL);
     io_uring_prep_close(entry, fd);
     entry->flags |= IOSQE_ASYNC;
+    file_call_track(&ring->file_calls, entry, NULL);
 }
 
 void ring_allow_threads(struct ring *ring, uint32_t count)
@@ -353,18 +370,22 @@ void ring_open(struct ring *ring, int directory_fd, const char *path, struct ope
     // The kernel opens a cached name at once, but NFS and FUSE then still wait for their server.
     if (!(how->flags & O_PATH))
         entry->flags |= IOSQE_ASYNC;
+    file_call_track(&ring->file_calls, entry, operation);
 }
 
 void ring_stat(struct ring *ring, int fd, struct statx *status, struct ring_operation *operation)
 {
-    io_uring_prep_statx(next_entry(ring, operation), fd, "", AT_EMPTY_PATH, STATX_BASIC_STATS,
-                        status);
+    struct io_uring_sqe *entry = next_entry(ring, operation);
+    io_uring_prep_statx(entry, fd, "", AT_EMPTY_PATH, STATX_BASIC_STATS, status);
+    file_call_track(&ring->file_calls, entry, operation);
 }
 
 void ring_splice(struct ring *ring, int fd, uint64_t offset, int pipe_fd, uint32_t size,
                  struct ring_operation *operation)
 {
-    io_uring_prep_splice(next_entry(ring, operation), fd, (int64_t)offset, pipe_fd, -1, size, 0);
+    struct io_uring_sqe *entry = next_entry(ring, operation);
+    io_uring_prep_splice(entry, fd, (int64_t)offset, pipe_fd, -1, size, 0);
+    file_call_track(&ring->file_calls, entry, operation);
 }
 
 enum error ring_pin(struct ring *ring, void *memory, size_t size)
@@ -406,6 +427,7 @@ void ring_read(struct ring *ring, int fd, uint64_t offset, void *memory, uint32_
         io_uring_prep_read(entry, fd, memory, size, offset);
     else
         io_uring_prep_read_fixed(entry, fd, memory, size, offset, (int)pin);
+    file_call_track(&ring->file_calls, entry, operation);
 }
 
 void ring_write(struct ring *ring, int fd, uint64_t offset, const void *memory, uint32_t size,
@@ -418,17 +440,22 @@ void ring_write(struct ring *ring, int fd, uint64_t offset, const void *memory, 
     else
         io_uring_prep_write_fixed(entry, fd, memory, size, offset, (int)pin);
     entry->rw_flags = lasting ? RWF_DSYNC : 0;
+    file_call_track(&ring->file_calls, entry, operation);
 }
 
 void ring_flush(struct ring *ring, int fd, struct ring_operation *operation)
 {
-    io_uring_prep_fsync(next_entry(ring, operation), fd, IORING_FSYNC_DATASYNC);
+    struct io_uring_sqe *entry = next_entry(ring, operation);
+    io_uring_prep_fsync(entry, fd, IORING_FSYNC_DATASYNC);
+    file_call_track(&ring->file_calls, entry, operation);
 }
 
 void ring_flush_folder(struct ring *ring, int fd, struct ring_operation *operation)
 {
     // Of a folder, ext4 takes names for something that fdatasync() need not save.
-    io_uring_prep_fsync(next_entry(ring, operation), fd, 0);
+    struct io_uring_sqe *entry = next_entry(ring, operation);
+    io_uring_prep_fsync(entry, fd, 0);
+    file_call_track(&ring->file_calls, entry, operation);
 }
 
 void ring_poll(struct ring *ring, int fd, struct ring_operation *operation)

@@ -86,9 +86,8 @@ static inline uint32_t ring_flags_buffer(uint32_t flags)
     return flags >> 16;
 }
 
-// Accepts a connection, or one after the other until an error ends it; `result` is the new socket,
-// which does not block.
-void ring_accept(struct ring *ring, int fd, bool again, struct ring_operation *operation);
+// Accepts connections until an error ends it. `result` is a new non-blocking socket.
+void ring_accept(struct ring *ring, int fd, struct ring_operation *operation);
 
 // Connects a socket. `address` is read before the next turn ends.
 void ring_connect(struct ring *ring, int fd, const struct sockaddr *address, socklen_t size,
@@ -118,7 +117,10 @@ void ring_send_pieces(struct ring *ring, int fd, const struct msghdr *message,
 void ring_send_zero_copy(struct ring *ring, int fd, const struct msghdr *message,
                          struct ring_operation *operation);
 
-void ring_shutdown(struct ring *ring, int fd, int how, struct ring_operation *operation);
+// Closes and operations on files cannot be cancelled. They work even if the kernel cannot start a
+// thread for them. This returns how often that has happened in this process.
+uint64_t ring_thread_shortages(void);
+
 // `operation` may be NULL.
 void ring_close(struct ring *ring, int fd, struct ring_operation *operation);
 // Closes on a kernel thread. Freeing the pages of a large deleted file takes milliseconds.
@@ -128,8 +130,8 @@ void ring_close_in_background(struct ring *ring, int fd);
 // when it is needed. By default there are four per CPU, and further operations wait for those.
 void ring_allow_threads(struct ring *ring, uint32_t count);
 
-// Opens a file as openat2() does; `result` is the descriptor. `path` and `how` are read before the
-// next turn ends. The calling thread never waits for a file system.
+// Opens a file as openat2() does; `result` is the descriptor. `path` and `how` must stay until
+// then. A kernel thread waits for the file system.
 void ring_open(struct ring *ring, int directory_fd, const char *path, struct open_how *how,
                struct ring_operation *operation);
 

@@ -29,7 +29,6 @@ static const struct io_uring_restriction restrictions[] = {
     ALLOW(SEND),
     ALLOW(SENDMSG),
     ALLOW(SENDMSG_ZC),
-    ALLOW(SHUTDOWN),
     ALLOW(SPLICE),
     ALLOW(STATX),
     ALLOW(WRITE),

@@ -5,13 +5,11 @@
 
 #include "base/containers/container.h"
 #include "base/containers/link.h"
+#include "base/os/acceptor.h"
 #include "base/os/clock.h"
 #include "base/transport/handover.h"
 #include "base/transport/keepalive.h"
 #include "base/transport/transport_priv.h"
-
-// After an error of ours (no descriptors), connections wait in the kernel for so long.
-#define RETRY_NS (100ull * NANOSECONDS_PER_MILLISECOND)
 
 // While memory is full, new connections wait in the kernel. A longer wait would look like an
 // outage, so after this time they are accepted, and their requests are refused.
@@ -22,9 +20,12 @@
 // first, so each is renewed at this interval.
 #define RENEWAL_NS NANOSECONDS_PER_SECOND
 
-// All that wait in the kernel, so many at the most, may be accepted before anybody is asked. Where
-// there could be too many, one is taken at a time, and the others go on waiting.
+// A multishot accept may take a whole listen queue at once. With less room than that, the listener
+// polls its socket instead, and checks for room before each accept.
 #define BURST_MAX 4096u
+#define BATCH_MAX 64U // accepts after one poll
+// No account has a socket that is on its way to another worker, so that needs spare descriptors.
+#define DIVERT_ROOM 256U
 
 struct listener {
     struct transport *transport;
@@ -33,9 +34,10 @@ struct listener {
     void *context;
     struct ring_operation accepting;
     struct timer retry, renewal;
-    int fd;
-    bool accepts; // `accepting` is the kernel's
-    bool again;   // and goes on by itself
+    struct acceptor socket;
+    uint64_t waits_since_ns; // for room for the next client; 0: it does not wait
+    bool accepts;            // `accepting` is the kernel's
+    bool again;              // as a multishot accept, not as a poll
     bool cancelled;
     bool stopped; // by transport_stop_accepting() or listener_retire()
     bool owns_fd;
@@ -45,32 +47,45 @@ struct listener {
 #define FROM(operation, field) CONTAINER_OF(operation, struct listener, field)
 
 // Clients leave a quarter for connections to servers, or none of them could be served.
+static uint32_t pool_room(const struct transport *transport)
+{
+    const struct pool *pool = &transport->connections;
+    const uint32_t share =
+        MIN(pool->capacity / 4 * 3 + transport->idle_connections, pool->capacity);
+    return share > pool->used ? share - pool->used : 0;
+}
+
+static uint32_t room_for(const struct transport *transport, enum descriptor_use use)
+{
+    return (uint32_t)min_u64(pool_room(transport), transport_descriptor_room(transport, use));
+}
+
 bool transport_is_full(const struct transport *transport)
 {
-    const struct pool *connections = &transport->connections;
-    return connections->used >= connections->capacity / 4 * 3 + transport->idle_connections ||
-           connections->used == connections->capacity;
+    return room_for(transport, DESCRIPTORS_CLIENT) == 0;
+}
+
+bool transport_can_adopt(const struct transport *transport)
+{
+    return pool_room(transport) > 0;
 }
 
 void transport_count_idle(struct transport *transport, int change)
 {
-    bool was_full = transport_is_full(transport);
     transport->idle_connections += (uint32_t)change;
-    if (was_full && !transport_is_full(transport))
-        listeners_resume(transport);
 }
 
 static bool is_nearly_full(const struct transport *transport)
 {
-    return transport->connections.used + BURST_MAX >= transport->connections.capacity / 4 * 3;
+    return room_for(transport, DESCRIPTORS_CLIENT) <= BURST_MAX + transport->idle_connections;
 }
 
 static void close_own_socket(struct listener *listener)
 {
     if (!listener->owns_fd)
         return;
-    close(listener->fd);
-    listener->fd = -1;
+    close(listener->socket.fd);
+    listener->socket.fd = -1;
     listener->owns_fd = false;
 }
 
@@ -95,17 +110,19 @@ static bool pauses_for_memory(struct transport *transport)
 static void accept_more(struct listener *listener)
 {
     struct transport *transport = listener->transport;
-    if (listener->accepts || listener->closed || listener->stopped ||
-        transport_is_full(transport) || timer_is_running(&listener->retry))
+    if (listener->accepts || listener->closed || listener->stopped)
         return;
-    if (pauses_for_memory(transport)) {
-        timer_start(&transport->timers, &listener->retry, transport->now_ns + RETRY_NS);
+    if (listener->socket.retry_ns) {
+        timer_start(&transport->timers, &listener->retry, listener->socket.retry_ns);
         return;
     }
     listener->accepts = true;
     listener->cancelled = false;
-    listener->again = !is_nearly_full(transport);
-    ring_accept(transport->ring, listener->fd, listener->again, &listener->accepting);
+    listener->again = !pauses_for_memory(transport) && !is_nearly_full(transport);
+    if (listener->again)
+        ring_accept(transport->ring, listener->socket.fd, &listener->accepting);
+    else
+        ring_poll(transport->ring, listener->socket.fd, &listener->accepting);
     if (!timer_is_running(&listener->renewal)) // all listeners in one turn
         timer_start(&transport->timers, &listener->renewal,
                     (transport->now_ns / RENEWAL_NS + 1) * RENEWAL_NS);
@@ -122,7 +139,7 @@ static void stop_accepting(struct listener *listener)
 struct connection *transport_adopt(struct transport *transport, int fd)
 {
     struct connection *connection =
-        transport_is_full(transport) ? NULL : socket_connection_create(transport, fd);
+        transport_can_adopt(transport) ? socket_connection_create(transport, fd) : NULL;
     if (connection)
         transport->counters.accepted++;
     else
@@ -158,8 +175,42 @@ void listener_take(struct listener *listener, int fd)
 static void take(struct listener *listener, int fd)
 {
     const struct listener_user *user = listener->user;
-    if (listener->closed || !user->divert || !user->divert(listener->context, fd))
-        admit(listener, fd, !listener->again || !transport_is_full(listener->transport));
+    const struct transport *transport = listener->transport;
+    listener->waits_since_ns = 0;
+    if (listener->closed || !user->divert ||
+        transport_descriptor_room(transport, DESCRIPTORS_CLIENT) < DIVERT_ROOM ||
+        !user->divert(listener->context, fd))
+        admit(listener, fd, !listener->again || room_for(transport, DESCRIPTORS_ACCEPTED) > 0);
+}
+
+static enum accept_obstacle find_obstacle(struct listener *listener)
+{
+    struct transport *transport = listener->transport;
+    if (pauses_for_memory(transport))
+        return ACCEPT_NO_MEMORY;
+    if (!listener->waits_since_ns)
+        listener->waits_since_ns = transport->now_ns;
+    if (pool_room(transport) == 0)
+        return ACCEPT_NO_CONNECTIONS;
+    if (!descriptors_take_turn(DESCRIPTORS_CLIENT, !transport_is_full(transport),
+                               listener->waits_since_ns, transport->now_ns))
+        return ACCEPT_NO_DESCRIPTORS;
+    listener->waits_since_ns = 0;
+    return ACCEPT_POSSIBLE;
+}
+
+// The batch shrinks with the room, because these clients have yet to open connections to servers.
+static void take_batch(struct listener *listener)
+{
+    struct transport *transport = listener->transport;
+    enum accept_obstacle obstacle = find_obstacle(listener);
+    uint32_t count = 0;
+    do {
+        int fd = acceptor_take(&listener->socket, obstacle, transport->now_ns);
+        if (fd < 0)
+            break;
+        take(listener, fd);
+    } while (++count < BATCH_MAX && count < room_for(transport, DESCRIPTORS_CLIENT) / 8);
 }
 
 // If a wake-up has met our cancellation, the other process sees that connection late: see
@@ -167,7 +218,7 @@ static void take(struct listener *listener, int fd)
 static void empty_queue(struct listener *listener)
 {
     for (uint32_t i = 0; i < BURST_MAX && !transport_is_full(listener->transport); i++) {
-        int fd = accept4(listener->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+        int fd = acceptor_take(&listener->socket, ACCEPT_POSSIBLE, listener->transport->now_ns);
         if (fd < 0)
             break;
         take(listener, fd);
@@ -179,11 +230,13 @@ static void accepted(struct ring_operation *operation, int32_t result, uint32_t 
 {
     struct listener *listener = FROM(operation, accepting);
     listener->accepts = flags & RING_MORE;
-    if (result >= 0)
+    const bool is_open = !listener->closed && !listener->stopped;
+    if (result >= 0 && listener->again)
         take(listener, result);
-    else if (result != -ECANCELED && result != -ECONNABORTED && !listener->closed)
-        timer_start(&listener->transport->timers, &listener->retry,
-                    listener->transport->now_ns + RETRY_NS);
+    else if (result >= 0 && is_open)
+        take_batch(listener);
+    else if (is_open && !(result == -ECANCELED && listener->cancelled))
+        acceptor_fail(&listener->socket, -result, listener->transport->now_ns);
     if (listener->stopped && !listener->closed && !listener->accepts)
         empty_queue(listener);
     if (listener->closed && !listener->accepts)
@@ -192,9 +245,16 @@ static void accepted(struct ring_operation *operation, int32_t result, uint32_t 
         accept_more(listener);
 }
 
+static void end_pause(struct listener *listener)
+{
+    timer_cancel(&listener->transport->timers, &listener->retry);
+    acceptor_resume(&listener->socket, listener->socket.retry_ns);
+    accept_more(listener);
+}
+
 static void try_again(struct timer *timer, uint64_t now_ns, void *context)
 {
-    accept_more(FROM(timer, retry));
+    end_pause(FROM(timer, retry));
 }
 
 static void renew(struct timer *timer, uint64_t now_ns, void *context)
@@ -204,8 +264,10 @@ static void renew(struct timer *timer, uint64_t now_ns, void *context)
 
 void listeners_resume(struct transport *transport)
 {
-    for (struct listener *listener = transport->listeners; listener; listener = listener->next)
-        accept_more(listener);
+    for (struct listener *listener = transport->listeners; listener; listener = listener->next) {
+        if (listener->waits_since_ns && !transport_is_full(transport))
+            end_pause(listener);
+    }
 }
 
 enum error transport_listen(struct transport *transport, int fd, const struct listener_user *user,
@@ -220,7 +282,7 @@ enum error transport_listen(struct transport *transport, int fd, const struct li
         .user = user,
         .context = context,
         .accepting.done = accepted,
-        .fd = fd,
+        .socket = {.fd = fd, .epoll_fd = -1},
     };
     timer_init(&made->retry, try_again);
     timer_init(&made->renewal, renew);
@@ -233,12 +295,12 @@ enum error transport_listen(struct transport *transport, int fd, const struct li
 void listener_defer(struct listener *listener, bool defer)
 {
     // Another kind of socket does not know it, and goes on as it was.
-    setsockopt(listener->fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &(int){defer}, sizeof(int));
+    setsockopt(listener->socket.fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &(int){defer}, sizeof(int));
 }
 
 void listener_keep_alive(struct listener *listener, uint64_t idle_ns)
 {
-    keepalive_enable(listener->fd, idle_ns);
+    keepalive_enable(listener->socket.fd, idle_ns);
 }
 
 bool transport_stop_accepting(struct transport *transport)

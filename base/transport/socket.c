@@ -33,6 +33,7 @@ void socket_may_go(struct socket_connection *self)
     socket_release_queue(self, self->base.queued_pieces);
     socket_release_inbox(self);
     pool_release(&transport->connections, pool_index(&transport->connections, self));
+    transport_update_account(transport);
     listeners_resume(transport);
 }
 
@@ -109,7 +110,10 @@ void sockets_turn(struct transport *transport)
         socket_start_receiving(self);
         if (self->stage == STAGE_OPEN || self->stage == STAGE_LINGERING)
             socket_send_queue(self);
-        socket_may_go(self);
+        if (self->stage == STAGE_LINGERING && self->finish_sent && self->peer_finished)
+            socket_go(self);
+        else
+            socket_may_go(self);
     }
 }
 
@@ -230,15 +234,12 @@ static void ended(struct ring_operation *operation, int32_t result, uint32_t fla
             socket_send_finish(self);
         }
         break;
-    case STAGE_LINGERING:
-        if (self->peer_finished || result < 0)
-            socket_go(self);
-        break;
     case STAGE_CLOSING:
         socket_may_go(self);
         break;
     case STAGE_OPEN:
     case STAGE_FAILED:
+    case STAGE_LINGERING:
         break;
     }
 }
@@ -282,7 +283,7 @@ static void socket_close(struct connection *connection, bool at_once)
     else
         socket_start_lingering(self);
     if (connection->peer_ends ? connection->queued_pieces == 0
-                              : self->peer_finished && self->finish_sent && !self->ends)
+                              : self->peer_finished && self->finish_sent)
         socket_go(self);
 }
 
@@ -363,6 +364,7 @@ struct connection *socket_connection_create(struct transport *transport, int fd)
     if (number == POOL_NONE)
         return NULL;
     struct socket_connection *self = pool_at(&transport->connections, number);
+    transport_update_account(transport);
     memset(self, 0, sizeof(*self));
     self->base.ops = &socket_ops;
     connection_init_timer(&self->base);
@@ -380,7 +382,10 @@ struct connection *socket_connection_create(struct transport *transport, int fd)
 // fails with that error.
 static struct connection *open_socket(struct transport *transport, sa_family_t family)
 {
-    const int fd = create_socket(family), error = fd < 0 ? errno : 0;
+    errno = EMFILE;
+    const int fd =
+        transport_descriptor_room(transport, DESCRIPTORS_ALL) > 0 ? create_socket(family) : -1;
+    const int error = fd < 0 ? errno : 0;
     const bool is_short = fd < 0 && connection_fault_is_local(connection_fault_of(error));
     struct connection *connection = is_short ? NULL : socket_connection_create(transport, fd);
     if (!connection) {

@@ -22,7 +22,7 @@ struct send_queue {
 struct socket_connection {
     struct connection base;
     struct transport *transport;
-    struct ring_operation receiving, sending, ending; // `ending`: connects, finishes, closes
+    struct ring_operation receiving, sending, ending; // `ending`: connects and closes
     struct ring_operation watching;
     struct socket_connection *next_waiting, *next_asking;
     struct buffer *inbox, *inbox_end; // received, not yet wanted

@@ -90,7 +90,7 @@ void socket_deliver(struct socket_connection *self)
         self->base.finish_told = true;
         if (self->stage == STAGE_OPEN)
             self->base.user->finished(&self->base);
-        else if (self->stage == STAGE_LINGERING && self->finish_sent && !self->ends)
+        else if (self->stage == STAGE_LINGERING && self->finish_sent)
             socket_go(self);
         if (self->refuses)
             socket_fail(self, -EPIPE);

@@ -262,13 +262,17 @@ void socket_note_spliced(struct socket_connection *self, uint32_t size)
 
 void socket_send_finish(struct socket_connection *self)
 {
-    if (!self->finish_wanted || self->finish_sent || self->ends || self->queue ||
-        self->pinned_sends > 0 || self->stage == STAGE_CONNECTING || self->stage == STAGE_CLOSING)
+    if (!self->finish_wanted || self->finish_sent || self->queue || self->pinned_sends > 0 ||
+        self->stage == STAGE_CONNECTING || self->stage == STAGE_CLOSING)
         return;
     socket_set_reset(self, false);
     self->finish_sent = true;
-    self->ends = true;
-    ring_shutdown(self->transport->ring, self->fd, SHUT_WR, &self->ending);
+    // The call never waits, but io_uring would start a thread for it. ENOTCONN follows a reset,
+    // which the next read reports after the data that has arrived.
+    if (shutdown(self->fd, SHUT_WR) < 0 && errno != ENOTCONN && !self->fault)
+        self->fault = -errno;
+    if (self->fault || (self->stage == STAGE_LINGERING && self->peer_finished))
+        socket_wait(self);
 }
 
 // The socket is writable, or has an error that the next send reports. Even a tiny send buffer then

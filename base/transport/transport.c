@@ -60,6 +60,8 @@ enum error transport_create(const struct transport_options *options, struct tran
         return error;
     }
     made->now_ns = clock_monotonic_ns();
+    descriptor_account_init(&made->descriptors);
+    TAILQ_INIT(&made->waiters);
     handshake_queue_init(&made->handshakes);
     timer_wheel_init(&made->timers, TICK_NS, made->now_ns);
     error = ring_create(&ring, &made->ring, why);
@@ -86,6 +88,7 @@ void transport_destroy(struct transport *transport)
     sockets_destroy(transport);
     tls_connections_destroy(transport);
     listeners_destroy(transport);
+    descriptor_account_fini(&transport->descriptors);
     splicer_close(&transport->splicer);
     buffers_destroy(transport->buffers);
     pool_fini(&transport->connections);
@@ -203,12 +206,16 @@ uint32_t transport_turn(struct transport *transport, uint64_t until_ns)
         wait_ns = UINT64_MAX;
     if ((transport->delayed || transport->asking) && wait_ns > SOON_NS)
         wait_ns = SOON_NS;
+    if (!TAILQ_EMPTY(&transport->waiters) && wait_ns > DESCRIPTORS_RETRY_NS)
+        wait_ns = DESCRIPTORS_RETRY_NS;
+    transport_update_account(transport); // the budget may have changed
     transport->calls_back = true;
     uint32_t happened = turn_ring(transport, wait_ns);
     transport->calls_back = false;
     measure_load(transport, happened);
     timer_wheel_advance(&transport->timers, transport->now_ns, transport);
     sockets_turn(transport);
+    transport_serve_waiters(transport);
     run_tasks(&transport->delayed);
     transport_run_tasks(transport);
     sockets_ask(transport);

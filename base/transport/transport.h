@@ -132,8 +132,9 @@ bool transport_is_full(const struct transport *transport);
 // must close them when few connections are left.
 void transport_count_idle(struct transport *transport, int change);
 
-// Takes over a connected stream socket, as if it had been accepted. NULL: no room, and the socket
-// stays the caller's; counted.
+// Adopts a connected socket, whose descriptor comes from the reserve. Returns NULL unless
+// transport_can_adopt(), and the socket then stays the caller's; counted.
+bool transport_can_adopt(const struct transport *transport);
 struct connection *transport_adopt(struct transport *transport, int fd);
 
 static inline void connection_use(struct connection *connection, const struct connection_user *user,

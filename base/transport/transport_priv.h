@@ -3,6 +3,7 @@
 
 #include "base/containers/pool.h"
 #include "base/os/clock.h"
+#include "base/transport/descriptor_queue.h"
 #include "base/transport/handshake_queue.h"
 #include "base/transport/splice.h"
 #include "base/transport/task.h"
@@ -26,6 +27,9 @@ struct transport {
     struct pool send_queues;   // of struct send_queue
     struct pool tls;           // of struct tls_connection
     uint32_t idle_connections; // see transport_count_idle()
+    uint32_t files;            // see transport_count_files()
+    struct descriptor_account descriptors;
+    TAILQ_HEAD(, descriptor_waiter) waiters;
     struct timer_wheel timers;
     uint64_t now_ns;
     uint32_t delay_ms;                 // the sum of all long turns; it wraps
@@ -62,6 +66,10 @@ void tls_connections_destroy(struct transport *transport); // what OpenSSL has o
 void sockets_turn(struct transport *transport);
 // The last thing in a turn: those that had to hear first may send.
 void sockets_ask(struct transport *transport);
+
+// Call it after the number of connections has changed.
+void transport_update_account(struct transport *transport);
+void transport_serve_waiters(struct transport *transport);
 
 // There is room for a connection again.
 void listeners_resume(struct transport *transport);

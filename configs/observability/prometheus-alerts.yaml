@@ -164,12 +164,28 @@ groups:
           summary: "Backend {{ $labels.backend }} has too few healthy servers."
           description: Unhealthy servers get requests too. Run `weirctl show backends`.
       - alert: WeirConnectionLimitReached
-        expr: rate(weir_stream_refused_total[5m]) > 0
+        expr: >-
+          rate(weir_stream_refused_total[5m]) > 0 or rate(weir_accept_pauses_total[2m]) > 0
+            or rate(weir_controlplane_accept_pauses_total[2m]) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} refuses connections."
-          description: Raise stream.connections, or the open file limit.
+          summary: "{{ $labels.instance }} refuses connections, or leaves them waiting."
+          description: Run `weirctl show status`. Raise stream.connections, or the open file limit.
+      - alert: WeirBudgetNearlyUsed
+        expr: weir_budget_used > 0.9 * weir_budget_size
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.daemon }} uses over 90 % of its {{ $labels.resource }}."
+          description: Raise the host's limit. `weirctl show status` has the data plane's budgets.
+      - alert: WeirThreadShortage
+        expr: rate(weir_thread_shortages_total[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot start threads, so file access is slow."
+          description: Run `weirctl show status`. Raise TasksMax, or the user's limit of processes.
       - alert: WeirStreamMemoryShort
         expr: weir_stream_memory_bytes > weir_stream_memory_limit_bytes / 2
         for: 5m

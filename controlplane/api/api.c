@@ -1,7 +1,6 @@
 #include "controlplane/api/api.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,10 +9,14 @@
 
 #include "base/hash/random.h"
 #include "base/log.h"
+#include "base/number.h"
 #include "base/os/clock.h"
+#include "base/os/file.h"
 #include "controlplane/api/address_priv.h"
 #include "controlplane/api/api_priv.h"
 
+#define ACCEPTS_MAX    16 // in one turn
+#define CLIENTS_MIN    8  // each socket admits this many, if need be from the reserve
 #define IDLE_TURNS_MAX 8
 #define IDLE_TURN_MS   5
 #define PIECES_MAX     32 // of long answers in a turn: others of the loop wait for its end
@@ -52,10 +55,11 @@ __attribute__((format(printf, 2, 0))) static void complain(void *context, const 
     log_limited(&limit, LOG_WARNING, "API client error", LOG_STRING("why", why));
 }
 
-// `fd` is -1 if its owner could not be created, and errno then has the cause.
-static enum error watch(const struct api *api, int fd, char *why)
+// `fd` is -1 if its owner could not be created, and errno then has the cause. `door` is that of a
+// listening socket, or DOORS.
+static enum error watch(const struct api *api, int fd, uint32_t door, char *why)
 {
-    struct epoll_event event = {.events = EPOLLIN};
+    struct epoll_event event = {.events = EPOLLIN, .data.u32 = door};
     if (fd >= 0 && epoll_ctl(api->epoll_fd, EPOLL_CTL_ADD, fd, &event) == 0)
         return ERROR_NONE;
     return error_explain(why, ERRBUF_SIZE, ERROR_SYSTEM,
@@ -74,19 +78,24 @@ static enum error open_door(struct api *api, enum door door, int fd, char *why)
         {MHD_OPTION_NOTIFY_CONNECTION, (intptr_t)take_connection, api},
         {MHD_OPTION_END, 0, NULL},
     };
+    // The library would log that it cannot set TCP options on each Unix connection.
+    const unsigned logs = door == DOOR_ADDRESS ? MHD_USE_ERROR_LOG : 0;
+    api->acceptors[door] = (struct acceptor){fd, api->epoll_fd, door, 0};
     api->doors[door] = MHD_start_daemon(
-        MHD_USE_EPOLL | MHD_USE_ERROR_LOG | MHD_ALLOW_SUSPEND_RESUME | (tls ? MHD_USE_TLS : 0), 0,
-        NULL, NULL, exchange_serve, api, MHD_OPTION_EXTERNAL_LOGGER, complain, NULL,
-        MHD_OPTION_LISTEN_SOCKET, fcntl(fd, F_DUPFD_CLOEXEC, 0), MHD_OPTION_NOTIFY_COMPLETED,
-        exchange_end, NULL, MHD_OPTION_CONNECTION_LIMIT, API_CONNECTIONS_MAX,
-        MHD_OPTION_PER_IP_CONNECTION_LIMIT, API_ADDRESS_CONNECTIONS_MAX,
+        MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | logs | MHD_ALLOW_SUSPEND_RESUME |
+            (tls ? MHD_USE_TLS : 0),
+        0, NULL, NULL, exchange_serve, api, MHD_OPTION_EXTERNAL_LOGGER, complain, NULL,
+        MHD_OPTION_NOTIFY_COMPLETED, exchange_end, NULL, MHD_OPTION_CONNECTION_LIMIT,
+        API_CONNECTIONS_MAX, MHD_OPTION_PER_IP_CONNECTION_LIMIT, API_ADDRESS_CONNECTIONS_MAX,
         MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)API_HEAD_BYTES_MAX,
         MHD_OPTION_CONNECTION_TIMEOUT, API_IDLE_S, MHD_OPTION_STRICT_FOR_CLIENT, 1,
         MHD_OPTION_SIGPIPE_HANDLED_BY_APP, 1, MHD_OPTION_ARRAY,
         tls ? with_tls : &with_tls[sizeof(with_tls) / sizeof(with_tls[0]) - 1], MHD_OPTION_END);
     struct MHD_Daemon *daemon = api->doors[door];
-    return watch(api, daemon ? MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd : -1,
-                 why);
+    enum error error =
+        watch(api, daemon ? MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd : -1,
+              DOORS, why);
+    return error ? error : watch(api, fd, door, why);
 }
 
 void api_offload(struct api_exchange *exchange, const struct api_job *job)
@@ -100,6 +109,8 @@ enum error api_create(const struct api_options *options, struct api **api, char 
     if (!made)
         return error_explain(why, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory");
     made->options = *options;
+    made->acceptors[DOOR_ADDRESS].fd = -1;
+    descriptor_account_init(&made->descriptors);
     made->local = options->opened ? *options->opened : (struct ipc_listener){.fd = -1};
     made->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     random_os_bytes(&made->brake.key, sizeof(made->brake.key));
@@ -108,14 +119,12 @@ enum error api_create(const struct api_options *options, struct api **api, char 
     int fd;
     if (!error) {
         made->helper = helper_create();
-        error = watch(made, made->helper ? helper_fd(made->helper) : -1, why);
+        error = watch(made, made->helper ? helper_fd(made->helper) : -1, DOORS, why);
     }
     if (!error)
         error = api_listen(options->address, &fd, why);
-    if (!error) {
+    if (!error)
         error = open_door(made, DOOR_ADDRESS, fd, why);
-        close(fd);
-    }
     if (!error && !options->opened)
         error =
             ipc_listener_open(options->socket, API_CONNECTIONS_MAX, &made->local, why, ERRBUF_SIZE);
@@ -140,6 +149,8 @@ void api_destroy(struct api *api)
             MHD_stop_daemon(api->doors[i]);
     }
     tls_destroy(api->tls);
+    fd_close(&api->acceptors[DOOR_ADDRESS].fd);
+    descriptor_account_fini(&api->descriptors);
     if (api->local.fd >= 0)
         ipc_listener_close(&api->local);
     if (api->epoll_fd >= 0)
@@ -157,19 +168,50 @@ static unsigned connections(struct MHD_Daemon *door)
     return MHD_get_daemon_info(door, MHD_DAEMON_INFO_CURRENT_CONNECTIONS)->num_connections;
 }
 
-// While all places are taken the library does not listen; it begins again in the turn after one has
-// become free, for which nothing would be readable. A long answer has one piece each time: it would
-// wait thousands of turns.
+static void count_descriptors(struct api *api)
+{
+    descriptor_account_set(
+        &api->descriptors,
+        connections(api->doors[DOOR_ADDRESS]) + connections(api->doors[DOOR_SOCKET]), 0);
+}
+
+static enum accept_obstacle find_obstacle(struct api *api, enum door door)
+{
+    const unsigned count = connections(api->doors[door]);
+    count_descriptors(api);
+    if (count == API_CONNECTIONS_MAX)
+        return ACCEPT_NO_CONNECTIONS;
+    return descriptors_room(&api->descriptors, DESCRIPTORS_API) > 0 || count < CLIENTS_MIN
+               ? ACCEPT_POSSIBLE
+               : ACCEPT_NO_DESCRIPTORS;
+}
+
+// The library closes a socket that it refuses.
+static void accept_clients(struct api *api, enum door door)
+{
+    enum accept_obstacle obstacle = find_obstacle(api, door);
+    uint32_t count = 0;
+    do {
+        struct sockaddr_storage peer;
+        socklen_t size = sizeof(peer);
+        const int fd = acceptor_take(&api->acceptors[door], obstacle, api->now_ns);
+        if (fd < 0)
+            break;
+        if (getpeername(fd, (struct sockaddr *)&peer, &size) == 0)
+            MHD_add_connection(api->doors[door], fd, (struct sockaddr *)&peer, size);
+        else
+            close(fd);
+    } while (++count < ACCEPTS_MAX && find_obstacle(api, door) == ACCEPT_POSSIBLE);
+}
+
+// A long response has one piece per run, and would otherwise wait for thousands of turns.
 static void run(struct api *api, struct MHD_Daemon *door)
 {
-    bool full;
     uint64_t first = api->pieces, before;
     do {
         before = api->pieces;
-        full = connections(door) == API_CONNECTIONS_MAX;
         MHD_run(door);
-    } while ((full && connections(door) < API_CONNECTIONS_MAX) ||
-             (api->pieces != before && api->pieces - first < PIECES_MAX));
+    } while (api->pieces != before && api->pieces - first < PIECES_MAX);
 }
 
 // libmicrohttpd 0.9.75 wants its next turn at once for as long as a client does not go on with its
@@ -192,18 +234,25 @@ uint64_t api_turn(struct api *api, uint64_t now_ns)
     helper_collect(api->helper);
     api->resumes = false;
     api->now_ns = now_ns;
-    struct epoll_event events[DOORS];
-    if (epoll_wait(api->epoll_fd, events, DOORS, 0) > 0)
+    struct epoll_event events[(2 * DOORS) + 1];
+    for (int i = epoll_wait(api->epoll_fd, events, COUNT_OF(events), 0); i-- > 0;) {
         api->idle_turns = 0;
+        if (events[i].data.u32 < DOORS)
+            accept_clients(api, events[i].data.u32);
+    }
     uint64_t due_ns = UINT64_MAX;
     for (size_t i = 0; i < DOORS; i++) {
         MHD_UNSIGNED_LONG_LONG wait_ms;
         run(api, api->doors[i]);
+        acceptor_resume(&api->acceptors[i], now_ns);
+        if (api->acceptors[i].retry_ns)
+            due_ns = min_u64(due_ns, api->acceptors[i].retry_ns);
         if (MHD_get_timeout(api->doors[i], &wait_ms) != MHD_YES)
             continue;
         uint64_t door_ns = now_ns + slow_down(api, wait_ms) * NANOSECONDS_PER_MILLISECOND;
         due_ns = door_ns < due_ns ? door_ns : due_ns;
     }
+    count_descriptors(api);
     uint64_t waits_ns = exchange_turn(api); // last: of this turn's requests some begin to wait
     return waits_ns < due_ns ? waits_ns : due_ns;
 }

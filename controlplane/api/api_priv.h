@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "base/ipc/listener.h"
+#include "base/os/acceptor.h"
+#include "base/os/descriptors.h"
 #include "base/wire/ip.h"
 #include "controlplane/api/api.h"
 #include "controlplane/api/brake_priv.h"
@@ -32,6 +34,8 @@ struct denials {
 struct api {
     struct api_options options;
     struct MHD_Daemon *doors[DOORS];
+    struct acceptor acceptors[DOORS]; // the API owns the socket of DOOR_ADDRESS
+    struct descriptor_account descriptors;
     struct ipc_listener local;
     struct tls *tls;     // owned; NULL: the address speaks HTTP as it is
     uint32_t newcomers;  // that have not asked yet

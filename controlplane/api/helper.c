@@ -51,13 +51,8 @@ static void start_first(struct helper *helper)
     struct task *task = helper->first;
     CHECK(!helper->has_thread);
     helper->has_thread = pthread_create(&helper->thread, NULL, run, task) == 0;
-    if (helper->has_thread)
-        return;
-    task->job.release(task->job.context);
-    api_answer_problem(&task->answer, MHD_HTTP_SERVICE_UNAVAILABLE, "refused",
-                       "raise the limit of threads (TasksMax=), and try again",
-                       "cannot start a thread");
-    CHECK(eventfd_write(helper->done_fd, 1) == 0);
+    if (!helper->has_thread) // the operator needs the reply more than a prompt event loop
+        run(task);
 }
 
 static struct task *join_first(struct helper *helper)

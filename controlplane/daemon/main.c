@@ -15,6 +15,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/os/clock.h"
+#include "base/os/descriptors.h"
 #include "base/os/notify.h"
 #include "base/os/privilege.h"
 #include "base/ring/ring.h"
@@ -244,6 +245,7 @@ static void loop(struct controlplane *controlplane, struct guests *guests)
     }
     while (!controlplane->stopping) {
         uint64_t now_ns = clock_monotonic_ns();
+        descriptors_turn(now_ns);
         uint64_t due_ns = serve(&guests->signals, controlplane, now_ns);
         for (size_t i = 0; i < controlplane_service_count; i++)
             due_ns = min_u64(due_ns, serve(&guests->services[i], controlplane, now_ns));
@@ -336,6 +338,7 @@ static int run(const char *const *values, struct controlplane *controlplane)
     char why[ERRBUF_SIZE] = "out of memory";
     struct guests guests;
     _Static_assert(ERRBUF_SIZE >= RING_WHY_SIZE, "all explain themselves to one reader");
+    descriptors_raise_limit();
     enum error error = separate(values, &controlplane->local, why);
     if (error) {
         log_error("cannot start", LOG_STRING("why", why));

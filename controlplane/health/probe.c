@@ -16,6 +16,7 @@ enum error probes_create(probes_done *done, void *context, struct probes **probe
     struct probes *made = calloc(1, sizeof(*made));
     if (!made)
         return ERROR_NO_MEMORY;
+    descriptor_account_init(&made->descriptors);
     made->done = done;
     made->context = context;
     made->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
@@ -32,6 +33,12 @@ enum error probes_create(probes_done *done, void *context, struct probes **probe
     return error;
 }
 
+// A script has a pipe and a pidfd.
+static void count_descriptors(struct probes *probes)
+{
+    descriptor_account_set(&probes->descriptors, probes->under_way + probes->scripts, 0);
+}
+
 static void clear(struct probe *probe)
 {
     if (probe->driver)
@@ -39,6 +46,7 @@ static void clear(struct probe *probe)
     probe->probes->under_way -= probe->check != CONFIG_HEALTH_NONE;
     probe->probes->handshakes -= probe_uses_tls(probe->check);
     probe->probes->scripts -= probe->check == CONFIG_HEALTH_SCRIPT;
+    count_descriptors(probe->probes);
     probe->check = CONFIG_HEALTH_NONE;
     probe->driver = NULL;
 }
@@ -50,6 +58,7 @@ void probes_destroy(struct probes *probes)
     for (uint32_t i = 0; i < PROBES_MAX; i++)
         clear(&probes->all[i]);
     probe_curl_fini(probes);
+    descriptor_account_fini(&probes->descriptors);
     if (probes->epoll_fd >= 0)
         close(probes->epoll_fd);
     free(probes);
@@ -100,6 +109,8 @@ enum error probes_begin(struct probes *probes, const struct probe_request *reque
 {
     enum config_health_check check = request->how->check;
     if (probes->under_way == PROBES_MAX ||
+        (probes->under_way > 0 &&
+         descriptors_room(&probes->descriptors, DESCRIPTORS_BACKGROUND) == 0) ||
         (probe_uses_tls(check) && probes->handshakes == PROBES_TLS_MAX) ||
         (check == CONFIG_HEALTH_SCRIPT && probes->scripts == PROBES_SCRIPTS_MAX)) {
         probes->counts.full++;
@@ -123,6 +134,7 @@ enum error probes_begin(struct probes *probes, const struct probe_request *reque
     probes->under_way++;
     probes->handshakes += probe_uses_tls(check);
     probes->scripts += check == CONFIG_HEALTH_SCRIPT;
+    count_descriptors(probes);
     enum error error = probe->driver->begin(probe, request);
     int number = errno;
     if (error)

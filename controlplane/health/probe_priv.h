@@ -8,6 +8,7 @@
 #include <sys/types.h>
 
 #include "base/bytes/span.h"
+#include "base/os/descriptors.h"
 #include "controlplane/health/check_types.h"
 #include "controlplane/health/probe.h"
 
@@ -93,6 +94,7 @@ struct probes {
     struct probe_group groups[PROBE_GROUPS];
     struct probes_counts counts;
     uint32_t under_way, handshakes, scripts;
+    struct descriptor_account descriptors;
     const void *result; // borrowed, during `done`
     struct probe all[PROBES_MAX];
 };

@@ -18,6 +18,7 @@
 #include "base/ipc/listener.h"
 #include "base/log.h"
 #include "base/os/clock.h"
+#include "base/os/descriptors.h"
 #include "base/os/notify.h"
 #include "base/placement/upgrade.h"
 #include "base/version.h"
@@ -399,6 +400,7 @@ static int loop(struct daemon *daemon)
             poll(NULL, 0, 1);
             continue;
         }
+        descriptors_turn(now_ns);
         ipc_server_turn(daemon->server, now_ns);
         resume_postponed(daemon, now_ns);
         more = services_turn(daemon, now_ns, false);

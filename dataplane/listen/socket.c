@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -260,14 +259,4 @@ bool socket_would_share(const struct config_listener *listener)
         return false;
     struct transport_address address = address_of(&listener->address);
     return try_bind(&address, true) == EADDRINUSE && try_bind(&address, false) == 0;
-}
-
-uint64_t socket_raise_limit(void)
-{
-    struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit) < 0)
-        return UINT64_MAX;
-    limit.rlim_cur = limit.rlim_max;
-    setrlimit(RLIMIT_NOFILE, &limit);
-    return limit.rlim_max;
 }

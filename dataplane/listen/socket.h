@@ -40,7 +40,3 @@ enum error socket_rehearse_udp(const struct config_listener *listener,
 // Returns true if a socket listens at a TCP address that overlaps the listener's, and would share
 // its connections with a new one instead of making socket_bind() fail. HAProxy's sockets do.
 bool socket_would_share(const struct config_listener *listener);
-
-// Lets this process have as many files as it may: shells and service managers give 1024, and let a
-// program help itself to more. Returns how many.
-uint64_t socket_raise_limit(void);

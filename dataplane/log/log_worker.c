@@ -18,6 +18,7 @@
 #include "base/containers/mailbox.h"
 #include "base/log.h"
 #include "base/os/clock.h"
+#include "base/os/descriptors.h"
 #include "base/os/reclaim.h"
 #include "base/transport/handover.h"
 #include "base/transport/tls.h"
@@ -382,7 +383,7 @@ static void take_in_guests(struct log_worker *worker)
         else
             close(fd);
     }
-    atomic_store_explicit(&worker->full, transport_is_full(worker->transport),
+    atomic_store_explicit(&worker->full, !transport_can_adopt(worker->transport),
                           memory_order_relaxed);
 }
 
@@ -495,7 +496,7 @@ static enum error make_statistics(struct log_worker *worker)
 static enum error start(struct log_worker *worker, int fd)
 {
     const struct config_listener listener = {.name = "log", .address = worker->config->log.address};
-    socket_raise_limit();
+    descriptors_raise_limit();
     enum error error = make_statistics(worker);
     if (!error && (error = mailbox_create(GUESTS, sizeof(int), &worker->guests)))
         snprintf(worker->why, sizeof(worker->why), "log: out of memory for the connection queue");

@@ -119,6 +119,7 @@ gate = {
   'stream/many_hosts': [10, 'dataplane/stream/route base/config'],
   'stream/privileges': [20, 'dataplane/daemon/privilege base/monitor controlplane/daemon/privileges.c'],
   'stream/rate_limit': [10, 'dataplane/stream/filter/rate_limit dataplane/limit'],
+  'stream/scarcity': [40, 'base/os base/ring base/transport controlplane/api dataplane/stream/upstream dataplane/stream/files'],
   'stream/reroute': [10, 'dataplane/stream/exchange dataplane/stream/route'],
   'stream/rewriting': [10, 'dataplane/stream/route dataplane/stream/filter'],
   'stream/stream_access': [10, 'dataplane/stream/proxy dataplane/listen'],

@@ -57,6 +57,8 @@ class Plane:
     """A data plane in a namespace. `wires` are the interfaces its ports stand on, in the order of
     the configuration's ports. Several in one namespace each need a `name` for their files."""
 
+    under = ()  # a command that runs it
+
     def __init__(self, namespace, build, config, wires=(), driver=None, name=None):
         self.namespace = namespace
         self.binary = os.path.join(build, "dataplane/daemon/weir-dataplane")
@@ -65,7 +67,6 @@ class Plane:
         self.file = namespace.lab.path(f"{name or namespace.short}.yaml")
         self.wires = wires
         self.driver = driver
-        self.under = []  # a command that runs it
         self.keeps_flows = False  # else a restart stands for a node that has lost them
         self.process = None
         # The state of an earlier data plane in this lab.

@@ -45,6 +45,7 @@ POPULATIONS = {
 HTTP3 = ("small-h3", "h3-downloads", "h3-uploads")
 SPARE_DESCRIPTORS = 3000  # for a wave of browsers, and idle connections to the servers
 FEWEST_IDLE = 1000
+FILES_PER_SCALE = 5000  # with --files: steady clients fit, and a wave of browsers does not
 ROUND_SECONDS = 60
 LINK_MBITS, DOWNLOAD_RATE = 200, 40 << 10
 REFUSALS = ("status 503", "grpc-status 14", "cut: REFUSED_STREAM", "cut: CONNECTION_REFUSED(0x2)")
@@ -76,7 +77,7 @@ def explains(kill, error):
     return server == KILLED and text.startswith(("cut: ", "grpc-status 14"))
 
 
-def row_of(name, result, kills, may_refuse, log=None):
+def row_of(name, result, kills, may_refuse, log=None, has_few_files=False):
     """`log` is from timeouts.read_log(), or None for a peer."""
     row = Row(name, result["count"], result["done"], collections.Counter(),
               latencies=result["latencies"])
@@ -96,7 +97,10 @@ def row_of(name, result, kills, may_refuse, log=None):
             row.refused += 1
         elif log is not None and text.startswith(("cut: ", "status ", "grpc-status ")):
             excused, cause = timeouts.judge(log, error, result["delays"])
-            (row.timeouts if excused else row.errors)[f"{text} ({cause})"] += 1
+            if has_few_files and text in REFUSALS and "no-descriptors" in cause:
+                row.refused += 1
+            else:
+                (row.timeouts if excused else row.errors)[f"{text} ({cause})"] += 1
         else:
             row.errors[text] += 1
     return row
@@ -107,6 +111,9 @@ class Site:
         lab = soak.lab
         self.soak, self.revision, self.kills = soak, 0, []
         self.scale, self.counts = fit(soak.scale, resource.getrlimit(resource.RLIMIT_NOFILE)[0])
+        if soak.files:  # clients that never leave would keep the others waiting for good
+            self.scale, self.counts = fit(min(soak.scale, soak.files / FILES_PER_SCALE), 1 << 20)
+            self.counts["idle"] = min(self.counts["idle"], soak.files // 8)
         if soak.short:  # they take much of the clients' CPU time
             self.counts["idle"] //= 5
         # With more clients each is slower, so that two CPUs can carry the traffic.
@@ -285,7 +292,7 @@ class Site:
         for name, result in results.items():
             if result["count"] == 0:
                 continue
-            row = row_of(name, result, self.kills, bool(soak.memory), log)
+            row = row_of(name, result, self.kills, bool(soak.memory), log, bool(soak.files))
             soak.report(row, watch)
             if row.errors:
                 times = [error[3] - soak.began for error in result["errors"]]

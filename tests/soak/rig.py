@@ -127,6 +127,7 @@ class Soak:
     seconds: float  # of load; setting up and finishing should take under 30 more
     scale: float  # multiplies the numbers of connections and flows
     forced: bool  # the scale was given, and may be more than the machine can carry
+    files: int  # the data plane's limit of open files, or None
     short: bool  # the form that `make test` runs
     sanitized: bool
     memory: str | None  # `stream.memory`, if it is not the default; clean refusals are then allowed

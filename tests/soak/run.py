@@ -19,11 +19,12 @@ sys.path.insert(1, os.path.join(os.path.dirname(HERE), "smoke"))
 import capacity  # noqa: E402
 import harness  # noqa: E402
 from lab import Lab, LabError, die_with_parent, sweep, unavailable  # noqa: E402
+from plane import Plane  # noqa: E402
 from rig import MIB, Soak  # noqa: E402
 
 MODULES = [name for name in ("proxy", "packets", "log", "failover", "stored_files", "renewal",
                              "queues", "database", "combinations", "imports", "shared_port",
-                             "workers", "sites", "overload")
+                             "workers", "sites", "overload", "descriptors")
            if os.path.exists(os.path.join(HERE, f"{name}.py"))]
 # Smoke tests have the events of the modules that the short form leaves out.
 SHORT_MODULES = ["proxy", "packets", "log"]
@@ -54,6 +55,8 @@ def read_arguments():
                         help="multiplies connections and flows (what the machine carries, up to 1)")
     parser.add_argument("--memory", metavar="SIZE",
                         help="set stream.memory, and allow clean refusals")
+    parser.add_argument("--files", type=int, metavar="COUNT",
+                        help="limit the open files of each data plane, and allow logged refusals")
     parser.add_argument("--modules", type=names, help=f"any of {','.join(MODULES)}")
     parser.add_argument("--only", type=names, default=[], metavar="POPULATIONS",
                         help=f"run only these of the proxy module: {', '.join(populations)}")
@@ -75,7 +78,7 @@ def settings_of(arguments):
     return {"build": build, "short": arguments.short, "sanitized": sanitized,
             "seconds": arguments.seconds or (SHORT_SECONDS if arguments.short else None),
             "scale": arguments.scale, "forced": bool(arguments.scale),
-            "memory": arguments.memory, "only": arguments.only,
+            "memory": arguments.memory, "files": arguments.files, "only": arguments.only,
             "cores": sorted(os.sched_getaffinity(0))[:2]}
 
 
@@ -186,6 +189,8 @@ def main():
     sweep()
     if not (machine := measure_capacity(settings)):
         return 1
+    if arguments.files:
+        Plane.under = ["prlimit", f"--nofile={arguments.files}"]
     fitting = machine.scale(arguments.modules, together=arguments.short)
     if fitting < capacity.FLOOR and not arguments.scale:
         print(f"soak: this machine can carry only scale {fitting:g}, and the test needs "

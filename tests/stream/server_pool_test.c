@@ -11,6 +11,7 @@
 #include <sys/resource.h>
 #include <sys/wait.h>
 
+#include "base/os/descriptors.h"
 #include "base/ring/ring.h"
 #include "dataplane/listen/socket.h"
 #include "dataplane/stream/observe/refusal.h"
@@ -152,8 +153,10 @@ static void the_surplus_closes_when_descriptors_are_scarce(void **unused)
     struct rlimit limit;
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &limit), 0);
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){4ULL * PEAK, limit.rlim_max}), 0);
+    descriptors_measure();
     await_idle(BASE);
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
+    descriptors_measure();
     end_peak();
 }
 

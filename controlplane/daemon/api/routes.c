@@ -4,7 +4,9 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/ipc/budgets.h"
 #include "base/ipc/json_get.h"
+#include "base/os/acceptor.h"
 #include "base/os/clock.h"
 #include "controlplane/daemon/api/cluster_metrics.h"
 #include "controlplane/daemon/controlplane.h"
@@ -13,6 +15,8 @@
 enum own {
     ANSWERS,
     SCRAPES,
+    BUDGET_USED,
+    BUDGET_SIZE,
 };
 
 static const struct stats_family families[] = {
@@ -22,6 +26,12 @@ static const struct stats_family families[] = {
     [SCRAPES] = {.name = "weir_controlplane_scrape_duration_seconds",
                  .help = "Time spent generating earlier responses to /metrics.",
                  .type = STATS_HISTOGRAM},
+    [BUDGET_USED] = {.name = "weir_budget_used",
+                     .help = "Descriptors, MiB of memory or threads that a daemon uses.",
+                     .type = STATS_GAUGE},
+    [BUDGET_SIZE] = {.name = "weir_budget_size",
+                     .help = "How much of the resource the daemon can use at full service.",
+                     .type = STATS_GAUGE},
 };
 
 static void tell_build(struct metrics *metrics, const char *name, const char *help,
@@ -52,6 +62,27 @@ static void tell_plane(struct metrics *metrics, const struct plane_view *plane, 
     }
 }
 
+static void write_budgets(struct metrics *metrics, const json_t *heartbeat)
+{
+    static const char *const daemons[] = {"dataplane", "controlplane"};
+    json_t *rows[] = {json_object_get(heartbeat, "budgets"), budgets_measure(false)}, *row;
+    for (int family = BUDGET_USED; family <= BUDGET_SIZE; family++) {
+        metrics_begin(metrics, &families[family]);
+        for (size_t i = 0; i < COUNT_OF(daemons); i++) {
+            for (size_t j = 0; (row = json_array_get(rows[i], j)); j++) {
+                struct metrics_labels labels = {.text = ""};
+                metrics_label(&labels, "daemon", daemons[i]);
+                metrics_label(&labels, "resource", get_text_or(row, "resource", ""));
+                metrics_number(metrics, &families[family], labels.text,
+                               get_unsigned(row, family == BUDGET_USED ? "used" : "budget"));
+            }
+        }
+    }
+    json_decref(rows[1]);
+    metrics_single(metrics, "weir_controlplane_accept_pauses_total", STATS_COUNTER,
+                   "Times that the control plane left a new client waiting.", acceptors_pauses());
+}
+
 static void tell_own(struct metrics *metrics, struct controlplane *controlplane)
 {
     static const char *const classes[API_CLASSES] = {
@@ -65,6 +96,7 @@ static void tell_own(struct metrics *metrics, struct controlplane *controlplane)
     }
     metrics_begin(metrics, &families[SCRAPES]);
     metrics_histogram(metrics, &families[SCRAPES], "", &controlplane->scrapes);
+    write_budgets(metrics, plane_view(controlplane->plane).heartbeat);
     tell_cluster(metrics, controlplane->cluster);
     node_status_measure(controlplane, metrics);
     controlplane->refused += metrics->refused;

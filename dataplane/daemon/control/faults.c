@@ -4,6 +4,9 @@
 
 #include "base/config/edit/discover.h"
 #include "base/ipc/json_set.h"
+#include "base/os/acceptor.h"
+#include "base/os/clock.h"
+#include "base/ring/ring.h"
 #include "dataplane/daemon/config/source.h"
 
 struct fault {
@@ -17,6 +20,7 @@ void faults_report(const struct daemon *daemon, json_t *status, json_t *metrics)
 {
     const struct ipc_server_counts clients = ipc_server_counts(daemon->server);
     const char *acme = daemon_acme_warning(daemon);
+    const char *waiting = acceptors_warning(clock_monotonic_ns());
     char name_error[ERRBUF_SIZE] = "", reload_error[ERRBUF_SIZE + 32];
     (void)snprintf(reload_error, sizeof(reload_error), "the last reload failed: %s",
                    daemon->reload_error);
@@ -41,6 +45,12 @@ void faults_report(const struct daemon *daemon, json_t *status, json_t *metrics)
          source_revision(daemon), NULL, NULL},
         {"weir_config_reloads_refused_total", "Reloads that have failed.", daemon->reloads_refused,
          "reloads_refused", NULL},
+        {"weir_clients_waiting", "1 while the data plane cannot accept new clients.",
+         waiting != NULL, NULL, waiting},
+        {"weir_accept_pauses_total", "Times that the data plane left a new client waiting.",
+         acceptors_pauses(), "accept_pauses", NULL},
+        {"weir_thread_shortages_total", "File operations for which io_uring had no thread.",
+         ring_thread_shortages(), "thread_shortages", NULL},
         {"weir_control_socket_refused_total", "Control socket clients beyond the limit.",
          clients.refused, "clients_refused", NULL},
         {"weir_control_socket_malformed_total", "Malformed control socket requests.",

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "base/ipc/budgets.h"
 #include "base/log.h"
 #include "base/os/file.h"
 #include "dataplane/daemon/config/source.h"
@@ -158,5 +159,6 @@ void node_show_status(void *context, const json_t *arguments, struct ipc_reply *
                   number(announce_stall_ns(daemon, now_ns) / NANOSECONDS_PER_MILLISECOND), "drain",
                   daemon->announce.drained ? drain_progress(daemon, now_ns) : NULL);
     source_add_to_heartbeat(daemon, reply->result);
+    json_object_set_new(reply->result, "budgets", budgets_measure(false));
     faults_report(daemon, NULL, get_or_add(reply->result, "metrics", json_array));
 }

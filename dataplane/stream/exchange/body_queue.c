@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdlib.h>
 
 #include "base/log.h"
 
@@ -18,7 +19,8 @@ struct body_queue {
     uint64_t read_offset, write_offset;
     uint64_t file_bytes; // its part of `all_file_bytes`
     struct open_how how;
-    int fd; // -1: not open
+    char *directory; // owned, because a reload may free the original; NULL until the file is opened
+    int fd;          // -1: not open
     enum body_queue_storage storage;
     bool busy; // `operation` is in flight
     bool overflowed;
@@ -68,6 +70,9 @@ static void free_queue(struct body_queue *queue)
     piece_drop(buffers, &queue->tail);
     if (queue->fd >= 0)
         ring_close_in_background(transport_ring(queue->transport), queue->fd);
+    if (queue->directory)
+        transport_count_files(queue->transport, -1);
+    free(queue->directory);
     buffers_free(buffers, queue, sizeof(*queue));
 }
 
@@ -126,11 +131,21 @@ static void block_written(struct ring_operation *operation, int32_t result, uint
 
 static void open_file(struct body_queue *queue)
 {
-    struct ring *ring = transport_ring(queue->transport);
+    const bool has_room =
+        transport_descriptor_room(queue->transport, queue->storage == BODY_QUEUE_RESPONSE_FILE
+                                                        ? DESCRIPTORS_ACCEPTED
+                                                        : DESCRIPTORS_ALL) > 0;
+    queue->directory = has_room ? strdup(directory_of(queue)) : NULL;
+    if (!queue->directory) {
+        queue->busy = false;
+        overflow(queue, strerror(has_room ? ENOMEM : EMFILE));
+        return;
+    }
+    transport_count_files(queue->transport, 1);
     queue->how = (struct open_how){.flags = O_TMPFILE | O_EXCL | O_RDWR | O_CLOEXEC, .mode = 0600};
     queue->operation.done = file_opened;
-    ring_open(ring, AT_FDCWD, directory_of(queue), &queue->how, &queue->operation);
-    ring_submit(ring); // the configuration, which has the path, may be gone by the next iteration
+    ring_open(transport_ring(queue->transport), AT_FDCWD, queue->directory, &queue->how,
+              &queue->operation);
 }
 
 // Lent bytes are in the cache already, so a copy of them would release no server.

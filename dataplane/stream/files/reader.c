@@ -1,6 +1,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "base/containers/container.h"
 #include "base/os/file.h"
 #include "dataplane/stream/files/reader_priv.h"
 
@@ -37,6 +38,12 @@ static struct ring *ring_of(const struct file_reader *reader)
     return transport_ring(reader->readers->transport);
 }
 
+static void count_descriptors(struct file_reader *reader, int count)
+{
+    transport_count_files(reader->readers->transport, count - reader->counted);
+    reader->counted = count;
+}
+
 static void close_fd(struct file_reader *reader, int *fd)
 {
     if (*fd >= 0)
@@ -62,6 +69,7 @@ static void destroy(struct file_reader *reader)
     if (reader->buffer)
         buffer_release(transport_buffers(readers->transport), reader->buffer);
     reader->buffer = NULL;
+    count_descriptors(reader, reader->fd >= 0);
     if (reader->fd >= 0)
         schedule_begin(reader, start_closing);
     else
@@ -71,6 +79,7 @@ static void destroy(struct file_reader *reader)
 static void complete(struct ring_operation *operation, int32_t result, uint32_t flags)
 {
     struct file_reader *reader = (struct file_reader *)operation;
+    count_descriptors(reader, 1);
     schedule_end(reader);
     if (reader->done)
         reader->done(reader->owner, result);
@@ -126,6 +135,23 @@ static void start_opening(struct file_reader *reader)
     ring_open(ring_of(reader), AT_FDCWD, reader->root, &reader->how, &reader->operation);
 }
 
+// A reader gets its descriptors before its slot, because the open files need slots to finish.
+static void schedule_opening(struct file_reader *reader)
+{
+    count_descriptors(reader, 2);
+    schedule_begin(reader, start_opening);
+}
+
+static void open_after_wait(struct descriptor_waiter *waiter)
+{
+    struct file_reader *reader = CONTAINER_OF(waiter, struct file_reader, waiter);
+    reader->busy = false;
+    if (transport_descriptor_room(reader->readers->transport, DESCRIPTORS_ALL) > 0)
+        schedule_opening(reader);
+    else
+        reader->done(reader->owner, -EMFILE);
+}
+
 static void start_reading(struct file_reader *reader)
 {
     ring_read(ring_of(reader), reader->fd, reader->read_offset, reader->buffer->data,
@@ -156,7 +182,10 @@ struct file_reader *file_reader_open(struct file_readers *readers, const struct 
     memcpy(reader->root, root, root_size);
     memcpy(reader->path, path, path_size);
     schedule_set_keys(reader);
-    schedule_begin(reader, start_opening);
+    reader->waiter.resume = open_after_wait;
+    reader->busy = transport_await_descriptor(readers->transport, &reader->waiter);
+    if (!reader->busy)
+        schedule_opening(reader);
     return reader;
 }
 
@@ -179,9 +208,11 @@ bool file_reader_read(struct file_reader *reader, uint64_t offset, uint64_t size
 // pipe, the operation fails with EBADF.
 static void start_splicing(struct file_reader *reader)
 {
-    if (pipe2(reader->pipe, O_CLOEXEC) == 0 &&
+    if (transport_descriptor_room(reader->readers->transport, DESCRIPTORS_ACCEPTED) > 1 &&
+        pipe2(reader->pipe, O_CLOEXEC) == 0 &&
         fcntl(reader->pipe[1], F_SETPIPE_SZ, reader->read_size) < 0)
         file_reader_close_pipe(reader);
+    count_descriptors(reader, reader->pipe[0] < 0 ? 1 : 3);
     ring_splice(ring_of(reader), reader->fd, reader->read_offset, reader->pipe[1],
                 reader->read_size, &reader->operation);
 }
@@ -213,6 +244,9 @@ void file_reader_load(struct file_reader *reader, struct buffer *buffer)
 void file_reader_close(struct file_reader *reader)
 {
     reader->done = NULL;
+    if (reader->waiter.since_ns)
+        reader->busy = false;
+    transport_cancel_waiter(reader->readers->transport, &reader->waiter);
     if (schedule_is_waiting(reader))
         schedule_end(reader);
     if (!reader->busy)

@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <sys/stat.h>
 
+#include "base/transport/descriptor_queue.h"
 #include "dataplane/stream/files/file_path.h"
 #include "dataplane/stream/files/files.h"
 
@@ -23,10 +24,12 @@ struct file_reader {
     struct buffer *buffer; // the data of the last read; one reference, or NULL
     int root_fd, fd;       // -1: not open
     int pipe[2];           // open from the start of a splice until its owner has sent the bytes
+    int counted;           // descriptors in the transport's account
     uint8_t races;         // lookups that a concurrent rename has interrupted
     bool reads, leaves_root;
     bool busy;                                 // an operation waits or is in flight
     void (*start)(struct file_reader *reader); // submits that operation
+    struct descriptor_waiter waiter;
     struct gate_ticket directory_ticket, root_ticket;
     uint64_t directory_key, root_key;
     uint64_t read_offset;

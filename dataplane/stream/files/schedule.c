@@ -124,7 +124,6 @@ enum error schedule_init(struct file_readers *readers)
 {
     random_os_bytes(&readers->key, sizeof(readers->key));
     timer_init(&readers->timer, fail_stalled);
-    // Sockets need these threads too, for shutdown(2).
     ring_allow_threads(transport_ring(readers->transport),
                        readers->pool.capacity + WORKER_OPERATIONS);
     return gates_init(&readers->gates, 2 * readers->pool.capacity);

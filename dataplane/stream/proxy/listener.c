@@ -164,12 +164,6 @@ static void accepted(struct listener *acceptor, void *context, struct connection
         return;
     }
     stats_add(&listener->counts->accepted, 1);
-    if (transport_is_full(listener->proxy->transport)) {
-        static struct log_limit limit = LOG_LIMIT(1, 10 * NANOSECONDS_PER_SECOND);
-        log_limited(&limit, LOG_WARNING, "connection limit reached; new clients wait",
-                    LOG_STRING("listener", listener->config->name),
-                    LOG_STRING("remedy", "raise stream.connections, or lower idle-timeout"));
-    }
     uint16_t port;
     const struct ip_address address = transport_address_ip(peer, &port);
     const struct destination destination = {

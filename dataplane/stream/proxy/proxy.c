@@ -103,6 +103,7 @@ void proxy_trim(struct proxy *proxy)
 
 bool proxy_poll(struct proxy *proxy)
 {
+    upstream_pool_yield_descriptors(&proxy->upstream);
     return dispatch_poll(&proxy->upstream);
 }
 

@@ -27,6 +27,7 @@ static void set_queued(struct dispatch *dispatch, bool queued)
 static void leave_queue(struct dispatch *dispatch)
 {
     timer_cancel(timers_of(dispatch), &dispatch->timer);
+    transport_cancel_waiter(dispatch->set->pool->transport, &dispatch->descriptor);
     if (dispatch->waiter.inbox)
         dispatch->attempt.place = node_queue_leave(dispatch->backend, &dispatch->waiter);
     else if (dispatch->queued)
@@ -248,7 +249,7 @@ static enum refusal select_after_reload(struct dispatch *dispatch)
     return select_from_backend(dispatch);
 }
 
-void dispatch_select(struct dispatch *dispatch)
+static void select_now(struct dispatch *dispatch)
 {
     enum refusal reason;
     do
@@ -257,6 +258,25 @@ void dispatch_select(struct dispatch *dispatch)
     while (reason != REFUSAL_NONE && fall_back(dispatch));
     if (reason != REFUSAL_NONE)
         dispatch->ops->failed(dispatch, reason);
+}
+
+static void select_after_wait(struct descriptor_waiter *waiter)
+{
+    struct dispatch *dispatch = CONTAINER_OF(waiter, struct dispatch, descriptor);
+    timer_cancel(timers_of(dispatch), &dispatch->timer);
+    select_now(dispatch);
+}
+
+// The wait for a descriptor precedes the attempt, so it never counts against a server. A request
+// over HTTP/2 seldom needs a new connection.
+void dispatch_select(struct dispatch *dispatch)
+{
+    if (dispatch->backend->config->connections.protocol != CONFIG_SERVER_HTTP2 &&
+        transport_await_descriptor(dispatch->set->pool->transport, &dispatch->descriptor))
+        wait_until(dispatch, min_u64(dispatch->deadline_ns,
+                                     dispatch_now_ns(dispatch) + (2 * DESCRIPTOR_WAIT_NS)));
+    else
+        select_now(dispatch);
 }
 
 static void serve_queue_once(struct backend *backend, uint64_t now_ns)
@@ -387,7 +407,10 @@ static void timer_expired(struct timer *timer, uint64_t now_ns, void *context)
                               : is_behind(dispatch) ? find_newest(dispatch)
                                                     : dispatch->backend;
     uint64_t end_ns = backend ? queue_end_ns(dispatch, backend) : UINT64_MAX;
-    if (now_ns >= end_ns) {
+    if (dispatch->descriptor.since_ns) {
+        leave_queue(dispatch);
+        dispatch->ops->failed(dispatch, REFUSAL_NO_DESCRIPTORS);
+    } else if (now_ns >= end_ns) {
         leave_queue(dispatch);
         decline_place(dispatch, true);
         fall_back_or_fail(dispatch, REFUSAL_WAITED_LONG);
@@ -409,6 +432,8 @@ void dispatch_init(struct dispatch *dispatch, const struct dispatch_ops *ops,
     dispatch->deadline_ns = DEADLINE_NONE;
     dispatch->slow_ns = CONFIG_SLOW_NS;
     dispatch->priority = WAITING_NORMAL;
+    dispatch->descriptor.resume = select_after_wait;
+    dispatch->descriptor.takes_idle = true;
     timer_init(&dispatch->timer, timer_expired);
 }
 

@@ -36,6 +36,7 @@ struct dispatch {
     struct attempt attempt;
     // Its entry also serves the worker's own queue. `since_ns` is 0 until this selection is queued.
     struct node_waiter waiter;
+    struct descriptor_waiter descriptor;
     struct timer timer; // for the next retry, or the next check in the queue
     uint64_t hash;
     uint64_t deadline_ns; // the owner may set it; default: DEADLINE_NONE

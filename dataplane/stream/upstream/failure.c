@@ -52,7 +52,7 @@ struct ending server_judge_failure(struct server *server, struct connection_fail
             report_tls(server, failure.detail ? failure.detail : "unknown");
         break;
     case CONNECTION_NO_DESCRIPTORS:
-        return report_shortage(server, CAUSE_NO_DESCRIPTORS, "raise LimitNOFILE or `ulimit -Hn`");
+        return report_shortage(server, CAUSE_NO_DESCRIPTORS, DESCRIPTORS_REMEDY);
     case CONNECTION_NO_RESOURCES:
         ending.cause = CAUSE_NO_MEMORY;
         break;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/containers/pool.h"
+#include "base/transport/descriptor_queue.h"
 #include "base/transport/scratch.h"
 #include "base/transport/tls.h"
 #include "dataplane/stream/http/message.h"
@@ -28,7 +29,7 @@ struct upstream_pool {
     uint64_t preconnect_ns;        // when; UINT64_MAX: as soon as one is missing; 0: never
     struct timer surplus_timer;    // see surplus.c
     uint64_t surplus_until_ns;     // when the last surplus connection expires
-    bool lacks_descriptors;        // as of the last `surplus_timer`
+    uint64_t yields_ns;            // the next time for upstream_pool_yield_descriptors()
     struct node_inbox inbox;
     struct spare_replays spare_replays;
     struct http_field repaired_fields[RESPONSE_FIELDS_MAX]; // of the response being passed on
@@ -77,6 +78,8 @@ struct backend *backend_set_find(const struct backend_set *set, const char *name
 void backend_set_drop_idle(struct backend_set *set);
 // Closes the idle connections if the worker has few connections left. Call it for each new client.
 void upstream_pool_make_room(struct upstream_pool *pool);
+// Closes them if the process has few descriptors left. Call it after each iteration.
+void upstream_pool_yield_descriptors(struct upstream_pool *pool);
 // Begins to use a configuration. Servers that `before` has too keep their idle connections.
 // `before` is NULL at the start.
 void backend_set_adopt(struct backend_set *set, struct backend_set *before, uint64_t now_ns);

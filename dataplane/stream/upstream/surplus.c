@@ -3,31 +3,16 @@
 // A server's idle list is a stack, and each connection has its own timeout. So a server keeps as
 // many as its recent peak needed. Those beyond server_idle_base() are surplus: they close as soon
 // as the worker's connections or the process's descriptors become scarce.
-#include <sys/eventfd.h>
-#include <sys/resource.h>
-#include <unistd.h>
-
 #include "base/containers/container.h"
 #include "dataplane/stream/upstream/upstream_priv.h"
 
 #define CHECK_NS (100ULL * NANOSECONDS_PER_MILLISECOND)
 
-// A new descriptor gets the lowest free number, so all below it are in use.
-static bool lacks_descriptors(void)
-{
-    int fd = eventfd(0, EFD_CLOEXEC);
-    if (fd < 0)
-        return true;
-    close(fd);
-    struct rlimit limit;
-    return getrlimit(RLIMIT_NOFILE, &limit) == 0 && (rlim_t)fd > limit.rlim_cur / 8 * 7;
-}
-
 // The listeners stop accepting at three quarters.
 bool surplus_is_allowed(const struct upstream_pool *pool)
 {
     struct transport_usage usage = transport_usage(pool->transport);
-    return pool->newest && !pool->lacks_descriptors &&
+    return pool->newest && transport_descriptor_room(pool->transport, DESCRIPTORS_BACKGROUND) > 0 &&
            usage.connections < usage.connections_max / 16 * 11;
 }
 
@@ -49,12 +34,11 @@ static void check_surplus(struct timer *timer, uint64_t now_ns, void *context)
     struct upstream_pool *pool = CONTAINER_OF(timer, struct upstream_pool, surplus_timer);
     if (!pool->newest)
         return;
-    pool->lacks_descriptors = lacks_descriptors();
     if (!surplus_is_allowed(pool)) {
         close_surplus(pool->newest);
         pool->surplus_until_ns = 0;
     }
-    if (now_ns < pool->surplus_until_ns || pool->lacks_descriptors)
+    if (now_ns < pool->surplus_until_ns)
         timer_start(transport_timers(pool->transport), timer, now_ns + CHECK_NS);
 }
 
@@ -67,4 +51,14 @@ void surplus_watch(struct upstream_pool *pool, uint64_t until_ns)
     timer_init(&pool->surplus_timer, check_surplus);
     timer_start(transport_timers(pool->transport), &pool->surplus_timer,
                 transport_now_ns(pool->transport) + CHECK_NS);
+}
+
+// Another worker may be the one that needs the descriptors.
+void upstream_pool_yield_descriptors(struct upstream_pool *pool)
+{
+    if (transport_descriptor_room(pool->transport, DESCRIPTORS_WORK) > 0 || !pool->newest ||
+        transport_now_ns(pool->transport) < pool->yields_ns)
+        return;
+    pool->yields_ns = transport_now_ns(pool->transport) + DESCRIPTORS_RETRY_NS;
+    backend_set_drop_idle(pool->newest);
 }

@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "base/number.h"
 #include "base/os/clock.h"
+#include "base/os/descriptors.h"
 #include "base/os/host.h"
 #include "base/os/numa.h"
 #include "dataplane/ban/bans.h"
@@ -269,6 +270,7 @@ static void update_socket_access(const struct streams *streams, const struct con
 
 void streams_commit(struct streams *streams, struct streams_plan *plan)
 {
+    descriptors_measure();
     update_socket_access(streams, plan->config);
     filter_services_commit(streams, plan->compiled);
     adopt(streams, plan);
@@ -369,7 +371,7 @@ static void log_unused_cpus(const struct config *config, const struct stream_cor
 static void raise_file_limit(const struct config_stream *config, uint32_t workers)
 {
     uint64_t connections = (uint64_t)config->connections * workers;
-    uint64_t files = socket_raise_limit();
+    uint64_t files = descriptors_raise_limit();
     // Each doubling of the descriptor table waits for an RCU grace period, about 10 ms. That would
     // stall the workers during a burst, so the table grows now.
     uint64_t slots = min_u64(min_u64(files, connections), FILE_SLOTS_MAX);

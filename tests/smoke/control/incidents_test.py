@@ -73,6 +73,13 @@ def start_with_tls(scene, certificate=None, **tls):
                 certificates=[{"name": "site", **(certificate or scene.authority.issue("site"))}])
 
 
+def keep_alive(scene, count):
+    for _ in range(count):
+        client = scene.test.enterContext(scene.connect())
+        client.sendall(b"GET / HTTP/1.1\r\nHost: site\r\n\r\n")
+        client.recv(1)
+
+
 def start_packet_plane(scene, driver):
     network = Routed(scene.lab, members=1)
     config = network.configuration(driver)
@@ -166,6 +173,18 @@ class Incidents(harness.LabTest):
             late.sendall(b"GET / HTTP/1.1\r\nHost: site\r\n\r\n")
             late.recv(1)
         scene.here.sysctl("net.ipv4.ip_local_port_range=32768 60999")
+
+    @incident("WeirBudgetNearlyUsed", r"(?s)accept pauses +0\n.*\ndescriptors +1\d\d +1\d\d +256\n")
+    def test_descriptors_are_about_to_run_out(scene):
+        scene.start(under=["prlimit", "--nofile=256"])
+        descriptors = scene.plane.ask("show", "status")["budgets"][0]
+        keep_alive(scene, descriptors["budget"] - descriptors["used"] - 8)
+
+    @incident("WeirConnectionLimitReached", "too few file descriptors are left; new clients wait")
+    def test_descriptors_run_out(scene):
+        scene.start(under=["prlimit", "--nofile=256"])
+        for _ in range(256):
+            scene.test.enterContext(scene.connect()).sendall(b"GET / HTTP/1.1\r\nHost: a\r\n\r\n")
 
     @incident("WeirBackendOverloaded", failure("server", "request", "waited-long", "site +app"))
     def test_the_queue_is_full(scene):

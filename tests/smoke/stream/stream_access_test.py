@@ -45,7 +45,7 @@ class StreamAccess(StreamTest):
         plane = self.stream_plane(config)
         self.assertNotIn("connection limit", plane.process.said())
         with self.here.entered():
-            for _ in range(12):
+            for _ in range(13):
                 self.enterContext(socket.create_connection((HOST, PLAIN), 10))
         plane.process.wait_for_words("connection limit reached; new clients wait")
 

@@ -21,6 +21,8 @@ static enum error view_status(const json_t *result, bool all, FILE *out, FILE *n
         {"generation", "generation", VIEW_COUNT, NULL},
         {"poll", "poll", VIEW_TEXT, NULL},
         {"huge pages", "huge_pages", VIEW_YES_NO, NULL},
+        {"accept pauses", "accept_pauses", VIEW_COUNT, NULL},
+        {"thread shortages", "thread_shortages", VIEW_COUNT, NULL},
         {"clients", "clients_accepted", VIEW_COUNT, NULL},
         {"clients refused", "clients_refused", VIEW_COUNT, NULL},
         {"clients malformed", "clients_malformed", VIEW_COUNT, NULL},
@@ -48,7 +50,14 @@ static enum error view_status(const json_t *result, bool all, FILE *out, FILE *n
                     {"REQUESTS", "requests", VIEW_COUNT, NULL},
                     {"TUNNELS", "tunnels", VIEW_COUNT, NULL},
                     {"LISTENERS", "listeners", VIEW_COUNT, NULL}}};
+    static const struct view budgets = {.rows = "budgets",
+                                        .columns = {{"RESOURCE", "resource", VIEW_TEXT, NULL},
+                                                    {"USED", "used", VIEW_COUNT, NULL},
+                                                    {"BUDGET", "budget", VIEW_COUNT, NULL},
+                                                    {"HOST-LIMIT", "limit", VIEW_COUNT, NULL}}};
     enum error error = view_print_lines(lines, COUNT_OF(lines), result, out);
+    if (!error)
+        error = view_print_if_any(&budgets, result, all, out, notes);
     if (!error)
         error = view_print_if_any(&generations, result, all, out, notes);
     return error ? error : view_print_if_any(&old, result, all, out, notes);

@@ -3,6 +3,8 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/os/clock.h"
@@ -157,9 +159,60 @@ static void early_submission_does_not_wait_for_a_turn(void **state)
     close(closing.fds[0]);
 }
 
+struct outcome {
+    struct ring_operation operation;
+    int32_t result;
+};
+
+static void keep_result(struct ring_operation *operation, int32_t result, uint32_t flags)
+{
+    ((struct outcome *)operation)->result = result;
+}
+
+static int32_t await_result(struct ring *ring, struct outcome *outcome)
+{
+    for (outcome->result = INT32_MIN; outcome->result == INT32_MIN;)
+        ring_turn(ring, LONG_NS);
+    return outcome->result;
+}
+
+static void operations_on_files_need_no_kernel_thread(void **state)
+{
+    struct ring *ring = ((struct fixture *)*state)->ring;
+    const uid_t user = getuid(), limited = user ? user : 65534; // root has no limit of processes
+    struct rlimit limit;
+    assert_int_equal(getrlimit(RLIMIT_NPROC, &limit), 0);
+    assert_int_equal(setresuid(limited, limited, user), 0);
+    assert_int_equal(setrlimit(RLIMIT_NPROC, &(struct rlimit){1, limit.rlim_max}), 0);
+    struct outcome outcome = {.operation.done = keep_result};
+    struct open_how how = {.flags = O_TMPFILE | O_RDWR, .mode = 0600};
+    struct statx status;
+    char text[4] = "";
+    ring_open(ring, AT_FDCWD, "/tmp", &how, &outcome.operation);
+    const int fd = await_result(ring, &outcome);
+    ring_write(ring, fd, 5, "abc", 3, true, &outcome.operation);
+    assert_int_equal(await_result(ring, &outcome), 3);
+    ring_flush(ring, fd, &outcome.operation);
+    assert_int_equal(await_result(ring, &outcome), 0);
+    ring_stat(ring, fd, &status, &outcome.operation);
+    assert_int_equal(await_result(ring, &outcome), 0);
+    assert_int_equal(status.stx_size, 8);
+    ring_read(ring, fd, 5, text, 3, &outcome.operation);
+    assert_int_equal(await_result(ring, &outcome), 3);
+    assert_string_equal(text, "abc");
+    ring_close_in_background(ring, fd);
+    while (fcntl(fd, F_GETFD) >= 0)
+        ring_turn(ring, LONG_NS);
+    assert_true(ring_thread_shortages() >= 4);
+    assert_int_equal(setrlimit(RLIMIT_NPROC, &limit), 0);
+    assert_int_equal(setresuid(user, user, user), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(operations_on_files_need_no_kernel_thread, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(a_turn_ends_with_the_first, set_up, tear_down),
         cmocka_unit_test_setup_teardown(gathering_waits_for_as_many_as_it_is_told, set_up,
                                         tear_down),

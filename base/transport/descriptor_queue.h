@@ -1,0 +1,28 @@
+// A transport's account of descriptors, and the admitted work that waits for one.
+#pragma once
+
+#include <sys/queue.h>
+
+#include "base/os/descriptors.h"
+
+#define DESCRIPTOR_WAIT_NS 8000000000ULL
+
+struct transport;
+
+// Embedded in its owner, and zeroed at first.
+struct descriptor_waiter {
+    // Runs when there is room, or after DESCRIPTOR_WAIT_NS. Opening may then fail with EMFILE.
+    void (*resume)(struct descriptor_waiter *waiter);
+    TAILQ_ENTRY(descriptor_waiter) link;
+    uint64_t since_ns; // 0: it does not wait
+    bool takes_idle;   // an idle connection may serve the owner
+};
+
+// Returns true if the waiter was queued, and false if its owner may open a descriptor now.
+bool transport_await_descriptor(struct transport *transport, struct descriptor_waiter *waiter);
+// Removes the waiter from the queue, if it is there.
+void transport_cancel_waiter(struct transport *transport, struct descriptor_waiter *waiter);
+
+uint32_t transport_descriptor_room(const struct transport *transport, enum descriptor_use use);
+// Counts descriptors other than those of connections.
+void transport_count_files(struct transport *transport, int change);
