@@ -13,7 +13,6 @@
 
 #include "base/os/descriptors.h"
 #include "base/ring/ring.h"
-#include "dataplane/listen/socket.h"
 #include "dataplane/stream/observe/refusal.h"
 #include "tests/stream/call.h"
 #include "tests/stream/content.h"
@@ -55,7 +54,7 @@ static struct call calls[PEAK];
 static int set_up(void **unused)
 {
     lacks_ports = false;
-    socket_raise_limit();
+    descriptors_raise_limit();
     rig_open_as(&rig, "node: {name: test}\nstream: {cores: [0], connections: 512, memory: 16MiB}\n"
                       "backends: [{name: app, servers: [{name: a, address: %/a}]}]\n"
                       "listeners: [{name: web, address: %/web, backend: app}]\n");
@@ -152,9 +151,13 @@ static void the_surplus_closes_when_descriptors_are_scarce(void **unused)
     await_idle(PEAK);
     struct rlimit limit;
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &limit), 0);
-    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){4ULL * PEAK, limit.rlim_max}), 0);
+    const rlim_t open = descriptors_measure().open;
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){open + 160, limit.rlim_max}), 0);
     descriptors_measure();
     await_idle(BASE);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){open - PEAK, limit.rlim_max}), 0);
+    descriptors_measure();
+    await_idle(0);
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
     descriptors_measure();
     end_peak();

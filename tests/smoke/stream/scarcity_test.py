@@ -104,7 +104,7 @@ class Descriptors(harness.LabTest):
         self.assertEqual({200}, set(map(status_of, waiting[-20:])))
 
     def test_downloads_wait_for_their_files(self):
-        pathlib.Path(self.lab.path("large")).write_bytes(bytes(1 << 21))  # too large for a copy
+        pathlib.Path(self.lab.path("large")).write_bytes(bytes(5 << 20))  # too large for a copy
         self.start(routes=[{"name": "files", "files": {"root": self.lab.folder}}])
         done = self.scene.here.run("h2load", "-n300", "-c3", "-m100", "-w12", "-Hrange: bytes=0-99999",
                                    f"http://{HOST}:{PLAIN}/large", timeout=120)
@@ -147,7 +147,7 @@ class Threads(harness.LabTest):
         folder.mkdir()
         shutil.chown(folder, "nobody")
         os.chmod(self.lab.folder, 0o755)
-        (folder / "large").write_bytes(content := os.urandom(3 << 20))
+        (folder / "large").write_bytes(content := os.urandom(5 << 20))
         plane = Plane(scene.here, harness.BUILD, configuration(
             node={"name": "smoke", "user": "nobody"},
             listeners=[{"name": "web", "address": f"{HOST}:{PLAIN}"},
