@@ -21,8 +21,8 @@ static enum cause find_delay(const struct http_stream *stream)
     if ((stream->refusal != REFUSAL_NONE && !gave_up) ||
         attempt->waited_ns > http_stream_slow_ns(stream) || (stream->tries > 1 && !gave_up))
         return CAUSE_NONE;
-    if (attempt->was_queued)
-        return CAUSE_QUEUED;
+    if (attempt->wait_cause != CAUSE_NONE)
+        return (enum cause)attempt->wait_cause;
     return gave_up && attempt->server ? CAUSE_NO_RESPONSE : CAUSE_DELAYED; // the cache fetches on
 }
 

@@ -180,7 +180,7 @@ struct attempt {
     uint64_t waited_ns; // from then until it answered
     bool connected;     // the connection is established; the caller sets it if it reuses one
     bool answered;
-    bool was_queued;
+    uint8_t wait_cause;   // enum cause of its last wait before a pick
     bool judged;          // by the server's breaker
     struct ending ending; // of the last pick; its owner sets the cause before it ends
     // How long the server has taken for the body, and since when it has the turn again, or 0.

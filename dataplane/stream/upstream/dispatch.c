@@ -19,7 +19,7 @@ static void set_queued(struct dispatch *dispatch, bool queued)
     if (dispatch->queued == queued)
         return;
     dispatch->queued = queued;
-    dispatch->attempt.was_queued = true;
+    dispatch->attempt.wait_cause = CAUSE_QUEUED;
     stats_add(&dispatch->backend->counts->waiting, queued ? 1 : UINT64_MAX);
 }
 
@@ -271,12 +271,14 @@ static void select_after_wait(struct descriptor_waiter *waiter)
 // over HTTP/2 seldom needs a new connection.
 void dispatch_select(struct dispatch *dispatch)
 {
-    if (dispatch->backend->config->connections.protocol != CONFIG_SERVER_HTTP2 &&
-        transport_await_descriptor(dispatch->set->pool->transport, &dispatch->descriptor))
-        wait_until(dispatch, min_u64(dispatch->deadline_ns,
-                                     dispatch_now_ns(dispatch) + (2 * DESCRIPTOR_WAIT_NS)));
-    else
+    if (dispatch->backend->config->connections.protocol == CONFIG_SERVER_HTTP2 ||
+        !transport_await_descriptor(dispatch->set->pool->transport, &dispatch->descriptor)) {
         select_now(dispatch);
+        return;
+    }
+    dispatch->attempt.wait_cause = CAUSE_NO_DESCRIPTORS;
+    wait_until(dispatch, min_u64(dispatch->deadline_ns,
+                                 dispatch_now_ns(dispatch) + (2 * DESCRIPTOR_WAIT_NS)));
 }
 
 static void serve_queue_once(struct backend *backend, uint64_t now_ns)

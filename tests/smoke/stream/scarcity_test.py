@@ -8,6 +8,7 @@ import resource
 import select
 import shutil
 import socket
+import struct
 
 import harness
 from incidents import BAD, Scene
@@ -102,6 +103,18 @@ class Descriptors(harness.LabTest):
         self.plane.reload(self.scene.config)
         harness.upgrade(self, self.plane)
         self.assertEqual({200}, set(map(status_of, waiting[-20:])))
+
+    def test_a_wait_for_a_descriptor_is_the_fault_of_the_host(self):
+        self.start(route={"slow-threshold": "1ms"})
+        served = self.crowd(200)[0]
+        for client in served:
+            send(client, "/hang")
+        wait_until(lambda: self.scene.ctl("show", "connections").count("/hang") > 64, 30, "a queue")
+        for client in reversed(served):
+            client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            client.close()
+        wait_until(lambda: re.search("host +request +no-descriptors",
+                                     self.scene.ctl("show", "failures")), 30, "the cause")
 
     def test_downloads_wait_for_their_files(self):
         pathlib.Path(self.lab.path("large")).write_bytes(bytes(5 << 20))  # too large for a copy
