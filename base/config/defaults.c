@@ -1,8 +1,8 @@
 // The defaults that depend on other parts of the file, or on the process that reads it.
 #include <stdlib.h>
 
+#include "base/config/model/memory_budget.h"
 #include "base/config/validate/validate_priv.h"
-#include "base/os/host.h"
 
 struct certificate_list {
     uint32_t *items; // in the model's arena; NULL until a section needs the list
@@ -61,15 +61,11 @@ static void inherit_path(struct reader *reader, char **path, const char *variabl
         *path = arena_copy(reader->model, value, strlen(value));
 }
 
-// The limit is read once, because a reload cannot change `cache.memory`.
-static void fit_cache(struct reader *reader, uint64_t *bytes)
+// The size stays 0 if its section is absent.
+static void fit_memory(struct reader *reader, uint64_t *bytes, uint64_t share_bytes)
 {
-    static _Atomic uint64_t quarter_mib;
-    if (*bytes == 0 || validate_given(reader, bytes))
-        return;
-    if (quarter_mib == 0)
-        quarter_mib = max_u64((host_memory_bytes("") / 4) >> 20, 1);
-    *bytes = min_u64(*bytes, quarter_mib << 20);
+    if (*bytes > share_bytes && !validate_given(reader, bytes))
+        *bytes = share_bytes;
 }
 
 void resolve_defaults(struct reader *reader)
@@ -81,5 +77,7 @@ void resolve_defaults(struct reader *reader)
     choose_certificates(reader, &config->log.tls, &all);
     inherit_path(reader, &config->node.socket, "WEIR_DEFAULT_SOCKET");
     inherit_path(reader, &config->acme.storage, "WEIR_DEFAULT_ACME_STORAGE");
-    fit_cache(reader, &config->cache.memory_bytes);
+    const struct memory_budget budget = memory_budget_of_host();
+    fit_memory(reader, &config->cache.memory_bytes, budget.cache_bytes);
+    fit_memory(reader, &config->log.memory_bytes, budget.log_bytes);
 }

@@ -1,11 +1,9 @@
 #include "base/config/model/stream_cores.h"
 
+#include "base/config/model/memory_budget.h"
 #include "base/number.h"
 
-// By default, the workers together get this part of the machine's or the cgroup's memory.
-#define MEMORY_PART      4U
-#define MEMORY_MIN_BYTES (16ULL << 20)
-// It is not divided further, so that a worker has space for all streams of an HTTP/2 connection.
+// A worker needs this much for all streams of an HTTP/2 connection.
 #define SHARE_MIN_BYTES (32ULL << 20)
 
 static void take_cpus(struct stream_cores *cores, const cpu_set_t *set, uint32_t limit)
@@ -30,7 +28,7 @@ struct stream_cores config_stream_cores(const struct config *config, const cpu_s
     struct stream_cores cores = {.count = config->stream.core_count,
                                  .available = *allowed,
                                  .memory_bytes = config->stream.memory_bytes};
-    const uint64_t total_bytes = MAX(host_bytes / MEMORY_PART, MEMORY_MIN_BYTES);
+    const uint64_t total_bytes = memory_budget_divide(host_bytes).stream_bytes;
     for (uint32_t i = 0; i < cores.count; i++)
         cores.cpus[i] = config->stream.cores[i];
     if (cores.count == 0 && config_has_stream(config)) {

@@ -30,7 +30,8 @@ static const struct schema_field log_fields[] = {
      .initial = "256MiB",
      .restart = true,
      .help = "Memory for records, per node. Consumers get recent records from it without a "
-             "disk read. A request can be at most an eighth of this size."},
+             "disk read. A request can be at most an eighth of this size. The default is at "
+             "most a quarter of the machine's or the cgroup's memory."},
     {.key = "flush-interval",
      .type = SCHEMA_DURATION,
      AT(config_log, flush_interval_ns),

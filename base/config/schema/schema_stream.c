@@ -94,7 +94,8 @@ static const struct schema_field stream_fields[] = {
      .most = 64 * 1024 * MEBI,
      .absent = "256MiB",
      .help = "The most memory per worker for responses that are being compressed. Further "
-             "responses are sent uncompressed."},
+             "responses are sent uncompressed. In a machine or cgroup with less than 1 GiB, the "
+             "default is half of `memory`, within an eighth of that limit."},
     {.key = "temp-files",
      .type = SCHEMA_RECORD,
      AT(config_stream, temp_files),

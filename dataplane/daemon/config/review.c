@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/config/edit/discover.h"
+#include "base/config/model/memory_budget.h"
 #include "base/log.h"
 #include "base/os/file.h"
 #include "base/os/host.h"
@@ -38,22 +39,29 @@ static void review_default_cores(const struct config *config, struct reader *rea
     }
 }
 
-// These settings are ceilings, so the OOM killer would strike long after a clean start.
+// These settings are ceilings, so the OOM killer would strike long after a clean start. The
+// warning points at the largest one.
 static void review_memory(const struct config *config, struct reader *reader)
 {
     const struct stream_cores cores = streams_choose_cores(config);
-    const uint64_t *cache = &config->cache.memory_bytes;
-    unsigned long long total = *cache + (cores.count * cores.memory_bytes);
-    unsigned long long limit = host_memory_bytes("");
+    unsigned long long total = memory_budget_sum(config, &cores);
+    unsigned long long reserve = MEMORY_BUDGET_RESERVE_BYTES, limit = host_memory_bytes("");
+    if (total + reserve <= limit)
+        return;
     error_buffer message;
     snprintf(message, sizeof(message),
-             "the cache and the stream workers may take %llu MiB, but this machine or cgroup has "
-             "%llu MiB",
-             total >> 20, limit >> 20);
-    if (total >= limit)
-        config_warn(reader, *cache ? cache : &config->stream.memory_bytes,
-                    *cache ? (const void *)&config->cache : &config->stream, message,
-                    "lower `cache.memory` or `stream.memory`, or raise the memory limit");
+             "the stream workers, the cache and the log may take %llu MiB, and Weir itself %llu "
+             "MiB, but this machine or cgroup has %llu MiB of memory",
+             total >> 20, reserve >> 20, limit >> 20);
+    const char *remedy = "lower `stream.memory`, `stream.compression-memory`, `cache.memory` or "
+                         "`log.memory`, or raise the memory limit";
+    const uint64_t *cache = &config->cache.memory_bytes, *log = &config->log.memory_bytes;
+    if (total - *cache - *log > max_u64(*cache, *log))
+        config_warn(reader, &config->stream.memory_bytes, &config->stream, message, remedy);
+    else if (*log > *cache)
+        config_warn(reader, log, &config->log, message, remedy);
+    else
+        config_warn(reader, cache, &config->cache, message, remedy);
 }
 
 static void review_script(const struct config_health *health, struct reader *reader)

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/config/model/memory_budget.h"
 #include "base/containers/container.h"
 #include "base/containers/link.h"
 #include "base/os/clock.h"
@@ -78,8 +79,9 @@ void compressor_init(struct compressor *compressor, struct transport *transport,
 void compressor_configure(struct compressor *compressor, const struct config *config,
                           struct compression_counts counts)
 {
-    uint64_t bytes = config->stream.compression_bytes;
-    compressor->memory_max = bytes > 0 ? bytes : CONFIG_COMPRESSION_BYTES;
+    uint64_t worker_bytes = buffers_usage(transport_buffers(compressor->transport))->limit_bytes;
+    compressor->memory_max =
+        memory_budget_compression(memory_budget_of_host(), config, worker_bytes);
     compressor->counts = counts;
 }
 

@@ -309,6 +309,21 @@ sys.exit(node.wait())""", "early")
         self.write(site("", cache={"memory": "90MiB"}), "b")
         self.expect("weirctl doctor b.yaml | grep 'may take 114 MiB.* has 96 MiB'")
 
+    def test_the_log_fits_the_cgroup(self):
+        self.expect("mount -t tmpfs none /sys/fs/cgroup && "
+                    f"echo {256 << 20} >/sys/fs/cgroup/memory.max")
+        log = {"path": self.lab.path("log"), "size": "64MiB", "address": "127.0.0.1:9092"}
+        self.write(site("", cache={"eviction": "lru"}, log=log, node={}))
+        self.start()
+        self.expect("weirctl show config | grep -A4 ^log: | grep 'memory: 64MiB'")
+        self.expect("! grep 'may take' a.log")
+        self.ends("kill $pid", 0)
+        self.write(site("", log={**log, "memory": "170MiB"}, node={}))
+        self.start()
+        for command in ("cat a.log", "weirctl doctor a.yaml",
+                        "weir-dataplane --check --config a.yaml"):
+            self.expect(f"{command} 2>&1 | grep -c 'may take 234 MiB.* has 256 MiB'", ["1"])
+
     def test_the_seccomp_profile_allows_what_the_daemons_allow(self):
         source = pathlib.Path(ROOT, "base/monitor/syscall_filter.c").read_text()
         calls = " ".join(re.findall(r'^    "(.*)"', source, re.MULTILINE)).split()

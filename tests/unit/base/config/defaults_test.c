@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/config/config.h"
-#include "base/config/model/stream_cores.h"
+#include "base/config/model/memory_budget.h"
 #include "tests/read_config.h"
 
 #define LISTENER "listeners: [{address: 80}]\n"
@@ -78,6 +78,28 @@ static void the_default_fits_the_cgroup(void **state)
         assert_int_equal(!cores.limit, rows[i].is_pinned);
         config_destroy(config);
     }
+}
+
+static void memory_defaults_shrink_only_below_1_gib(void **state)
+{
+    static const struct {
+        uint64_t host, cache, log, log_connections, compression; // MiB
+    } rows[] = {
+        {32, 8, 16, 16, 8},
+        {256, 64, 64, 32, 32},
+        {1024, 256, 256, 128, 256},
+        {65536, 256, 256, 128, 256},
+    };
+    struct config *config = read_config(LISTENER);
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        const struct memory_budget budget = memory_budget_divide(rows[i].host << 20);
+        assert_int_equal(budget.cache_bytes, rows[i].cache << 20);
+        assert_int_equal(budget.log_bytes, rows[i].log << 20);
+        assert_int_equal(budget.log_connections_bytes, rows[i].log_connections << 20);
+        assert_int_equal(memory_budget_compression(budget, config, budget.stream_bytes),
+                         rows[i].compression << 20);
+    }
+    config_destroy(config);
 }
 
 static void only_a_restart_starts_the_stream_plane(void **state)
@@ -176,6 +198,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(stream_workers_get_the_free_cpus),
         cmocka_unit_test(the_default_fits_the_cgroup),
+        cmocka_unit_test(memory_defaults_shrink_only_below_1_gib),
         cmocka_unit_test(only_a_restart_starts_the_stream_plane),
         cmocka_unit_test(tls_serves_all_but_client_certificates),
         cmocka_unit_test(the_address_is_the_name_also_for_an_edit),
