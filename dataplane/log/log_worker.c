@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "base/config/config.h"
 #include "base/config/model/advertised.h"
+#include "base/config/model/memory_budget.h"
 #include "base/containers/mailbox.h"
 #include "base/log.h"
 #include "base/os/clock.h"
@@ -32,7 +33,6 @@
 #include "storage/kafka/transaction_admin.h"
 
 #define CONNECTIONS      10000u
-#define TRANSPORT_BYTES  (128u << 20)
 #define REQUEST_SIZE_MAX (64u << 20) // in addition to the largest batch
 #define REQUEST_SHARE    8u // of the log's memory: no request is larger than a part of so many
 #define MAINTAIN_NS      (1ull * NANOSECONDS_PER_SECOND)
@@ -52,6 +52,7 @@
 struct look {
     void (*look)(void *context, const struct spool *spool);
     void *context;
+    _Atomic bool is_done; // the thread sanitizer does not know sem_clockwait()
     sem_t done;
 };
 
@@ -270,8 +271,8 @@ static enum error create_transfer(struct log_worker *worker)
 
 static enum error create(struct log_worker *worker)
 {
-    const struct transport_options options = {.connections = CONNECTIONS,
-                                              .memory_bytes = TRANSPORT_BYTES};
+    const struct transport_options options = {
+        .connections = CONNECTIONS, .memory_bytes = memory_budget_of_host().log_connections_bytes};
     enum error error = transport_create(&options, &worker->transport, worker->why);
     if (!error)
         error = log_worker_read_tls(worker->config, &worker->tls, worker->why);
@@ -353,11 +354,12 @@ static void destroy(struct log_worker *worker)
 static void maintain(struct log_worker *worker)
 {
     struct spool *spool = worker->spool;
-    uint64_t time_ms = clock_realtime_ms();
+    uint64_t time_ms = clock_realtime_ms(), now_ns = clock_monotonic_ns();
+    broker_follow_clock(worker->broker, now_ns, (int64_t)time_ms);
     spool_check_device(spool);
     if (transfer_hold(worker->transfer))
         spool_retain(spool, time_ms);
-    spool_scrub(spool, time_ms);
+    spool_scrub(spool, now_ns / NANOSECONDS_PER_MILLISECOND);
     spool_seal(spool);
 }
 
@@ -469,6 +471,7 @@ static void *run(void *argument)
         struct look *look = atomic_exchange_explicit(&worker->wanted, NULL, memory_order_acquire);
         if (look) {
             look->look(look->context, worker->spool);
+            look->is_done = true;
             sem_post(&look->done);
         }
     }
@@ -621,15 +624,16 @@ enum error log_worker_look(struct log_worker *worker,
     CHECK(sem_init(&wanted.done, 0, 0) == 0);
     atomic_store_explicit(&worker->wanted, &wanted, memory_order_release);
     transport_wake(worker->transport);
-    clock_gettime(CLOCK_REALTIME, &until);
+    clock_gettime(CLOCK_MONOTONIC, &until);
     until.tv_sec += LOOK_WAIT_S;
-    while (sem_timedwait(&wanted.done, &until) < 0) {
+    while (sem_clockwait(&wanted.done, CLOCK_MONOTONIC, &until) < 0) {
         if (errno == EINTR)
             continue;
         if (atomic_exchange_explicit(&worker->wanted, NULL, memory_order_acquire))
             return ERROR_TIMEOUT;
         until.tv_sec += LOOK_WAIT_S; // it is being done just now
     }
+    CHECK(wanted.is_done);
     return ERROR_NONE;
 }
 

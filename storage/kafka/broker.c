@@ -6,6 +6,8 @@
 #include "storage/kafka/transactions.h"
 #include "storage/log/isolation.h"
 
+#define CLOCK_STEP_MIN_MS 2000 // less may be a delay between the readings of the two clocks
+
 #define OUTPUT_SIZE_MIN 512u
 #define PIECES_MIN      4u
 #define MESSAGE_SIZE    512u
@@ -51,6 +53,18 @@ void broker_destroy(struct broker *broker)
 void broker_set_policy(struct broker *broker, struct broker_policy policy)
 {
     broker->policy = policy;
+}
+
+void broker_follow_clock(struct broker *broker, uint64_t now_ns, int64_t unix_ms)
+{
+    uint64_t since_ms = (now_ns - broker->options.now_ns) / NANOSECONDS_PER_MILLISECOND;
+    int64_t step_ms = unix_ms - broker->options.unix_ms - (int64_t)since_ms;
+    if (llabs(step_ms) < CLOCK_STEP_MIN_MS)
+        return;
+    broker->now_ns = now_ns; // an earlier time could now be before 1970
+    broker->options.unix_ms += step_ms;
+    transactions_step_clock(broker->transactions, step_ms);
+    groups_restart_retention(coordinator_groups(broker->coordinator), unix_ms);
 }
 
 struct broker_figures broker_figures(const struct broker *broker)

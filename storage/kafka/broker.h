@@ -75,6 +75,10 @@ struct broker_policy {
 };
 void broker_set_policy(struct broker *broker, struct broker_policy policy);
 
+// Adopts a step of the wall clock. The step ends no transaction, and the default retention of
+// offsets starts again. `now_ns` is monotonic.
+void broker_follow_clock(struct broker *broker, uint64_t now_ns, int64_t unix_ms);
+
 struct broker_figures {
     uint64_t fetched_bytes; // records for consumers
     uint64_t memory;        // bytes that answers take

@@ -1,6 +1,7 @@
 // What is forgotten: offsets and groups that somebody deletes, or that nobody has needed for long.
 // All of it by tombstones in the log, and when these last.
 #include "base/bytes/cursor.h"
+#include "base/number.h"
 #include "storage/kafka/groups_priv.h"
 
 #define SWEEP_MS 60000 // how often a group is looked through for what is too old
@@ -249,7 +250,7 @@ static bool is_to_go(const struct groups *groups, const struct group *group,
         return span_equal(topic->name.text, *ended_topic);
     if (offset->expires_ms >= 0)
         return !topic->is_subscribed && groups->now.unix_ms >= offset->expires_ms;
-    int64_t since_ms = offset->committed_ms;
+    int64_t since_ms = MAX(offset->committed_ms, groups->retention_start_ms);
     if (group->state == GROUP_EMPTY && group->protocol_type.data && group->emptied_ms > since_ms)
         since_ms = group->emptied_ms;
     return !topic->is_subscribed &&
@@ -317,6 +318,11 @@ static void end_topic(struct groups *groups, struct group *group, const struct g
     forget_offsets(groups, group, &topic->name.text);
     for (uint32_t left = topic->count; left > 0; left--)
         group_offset_remove(groups, group, topic->name.text, topic->offsets[left - 1].index);
+}
+
+void groups_restart_retention(struct groups *groups, int64_t unix_ms)
+{
+    groups->retention_start_ms = unix_ms;
 }
 
 void groups_forget_topic(struct groups *groups, struct groups_now now, struct span name)

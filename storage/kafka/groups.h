@@ -145,3 +145,6 @@ uint64_t groups_next_ns(const struct groups *groups);
 
 // Forgets how far a deleted topic was read: one of the same name begins anew.
 void groups_forget_topic(struct groups *groups, struct groups_now now, struct span topic);
+
+// Counts the default retention of all offsets from `unix_ms` at the earliest.
+void groups_restart_retention(struct groups *groups, int64_t unix_ms);

@@ -112,7 +112,8 @@ struct group {
 struct groups {
     struct groups_options options;
     struct groups_figures figures;
-    struct groups_now now; // of the call under way
+    struct groups_now now;      // of the call under way
+    int64_t retention_start_ms; // see groups_restart_retention()
     struct random random;
     struct timer_wheel wheel;
     struct group *first;

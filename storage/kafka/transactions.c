@@ -586,6 +586,21 @@ static void sweep(struct timer *timer, uint64_t now_ns, void *context)
     transactions_answer(transactions);
 }
 
+static void step_times(struct transaction_list *list, int64_t step_ms)
+{
+    for (struct transaction *at = TAILQ_FIRST(list); at; at = TAILQ_NEXT(at, link)) {
+        if (at->start_ms >= 0)
+            at->start_ms = MAX(at->start_ms + step_ms, 0);
+        at->update_ms = MAX(at->update_ms + step_ms, 0);
+    }
+}
+
+void transactions_step_clock(struct transactions *transactions, int64_t step_ms)
+{
+    step_times(&transactions->active, step_ms);
+    step_times(&transactions->idle, step_ms);
+}
+
 void transactions_schedule(struct transactions *transactions)
 {
     const struct broker *broker = transactions->broker;

@@ -47,3 +47,6 @@ enum error transactions_admit(struct broker_exchange *exchange, const struct spo
                               const struct batch *batch,
                               struct kafka_produce_response_partition *answer,
                               struct transaction_partition **joined);
+
+// Moves the times of all transactions with a step of the wall clock, so that they keep their age.
+void transactions_step_clock(struct transactions *transactions, int64_t step_ms);

@@ -611,8 +611,10 @@ static void the_longest_timeout_also_limits_open_transactions(void **state)
     write_record(&session, "a1");
     broker_set_policy(rig->broker, (struct broker_policy){.max_transaction_timeout_ms = 2000});
     assert_int_equal(init(&other, 2001), KAFKA_ERROR_INVALID_TRANSACTION_TIMEOUT);
+    broker_follow_clock(rig->broker, rig->now_ns, 2 * RIG_NOW_MS); // steps change no timeout
     pass(1500);
     assert_string_equal(fetch(1, 0), "");
+    broker_follow_clock(rig->broker, rig->now_ns, RIG_NOW_MS / 2);
     pass(1000);
     assert_string_equal(fetch(1, 0), "!a1 A");
 }

@@ -228,9 +228,11 @@ void source_turn(const struct daemon *daemon, uint64_t now_ns)
 
 void source_stop(void)
 {
-    const struct timespec ends = {.tv_sec = time(NULL) + COMPARISON_S};
+    struct timespec ends;
+    clock_gettime(CLOCK_MONOTONIC, &ends);
+    ends.tv_sec += COMPARISON_S;
     if (source_is_comparing())
-        pthread_timedjoin_np(comparison.thread, NULL, &ends);
+        pthread_clockjoin_np(comparison.thread, NULL, CLOCK_MONOTONIC, &ends);
 }
 
 void daemon_tell_source(void *context, const json_t *arguments, struct ipc_reply *reply)

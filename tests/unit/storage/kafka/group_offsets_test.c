@@ -476,6 +476,18 @@ static void commit_old(int16_t version, int32_t index, int64_t timestamp_ms, int
     assert_int_equal(lab_offset(&lab, "g", index), 7);
 }
 
+static void test_a_step_of_the_clock_restarts_retention(void **state)
+{
+    const int64_t day_ms = INT64_C(24) * 3600 * 1000;
+    commit_old(2, 0, -1, -1);
+    lab.now.unix_ms += 400 * day_ms;
+    groups_restart_retention(lab.groups, lab.now.unix_ms);
+    lab_pass(&lab, 6 * day_ms);
+    assert_int_equal(lab_offset(&lab, "g", 0), 7);
+    lab_pass(&lab, 2 * day_ms);
+    assert_int_equal(lab_offset(&lab, "g", 0), -1);
+}
+
 static void test_old_commits_choose_their_expiry(void **state)
 {
     const int64_t day_ms = INT64_C(24) * 3600 * 1000;
@@ -524,6 +536,7 @@ int main(void)
         TRACE(test_offsets_end_with_their_topic),
         TRACE(test_offsets_do_not_come_back_in_a_new_topic),
         TRACE(test_offsets_outlive_members_by_a_week),
+        TRACE(test_a_step_of_the_clock_restarts_retention),
         TRACE(test_old_commits_choose_their_expiry),
         TRACE(test_empty_group_id_and_authorized_operations),
         TRACE(test_limits),
