@@ -32,17 +32,30 @@ static uint64_t turn_of(struct schedule schedule, uint64_t number)
     return overflows || ns > NEVER_NS ? NEVER_NS : ns;
 }
 
+static void write_schedule(struct visitor_queue *queue, struct schedule schedule)
+{
+    struct queue_schedule *spare = &queue->schedules[~queue->current & 1];
+    spare->since_ns = schedule.since_ns;
+    spare->base = schedule.base;
+    spare->interval_ns = schedule.interval_ns;
+    queue->current++;
+}
+
 void visitor_queue_set_rate(struct visitor_queue *queue, uint64_t interval_ns, uint64_t now_ns)
 {
     CHECK(interval_ns > 0);
     struct schedule old = read_schedule(queue);
     if (old.interval_ns == interval_ns)
         return;
-    struct queue_schedule *spare = &queue->schedules[~queue->current & 1];
-    spare->since_ns = now_ns;
-    spare->base = old.interval_ns > 0 ? last_called(old, now_ns) : FIRST_BASE;
-    spare->interval_ns = interval_ns;
-    queue->current++;
+    uint64_t base = old.interval_ns > 0 ? last_called(old, now_ns) : FIRST_BASE;
+    write_schedule(queue, (struct schedule){now_ns, base, interval_ns});
+}
+
+void visitor_queue_rewind(struct visitor_queue *queue, uint64_t before_ns, uint64_t now_ns)
+{
+    struct schedule old = read_schedule(queue);
+    uint64_t base = last_called(old, before_ns);
+    write_schedule(queue, (struct schedule){now_ns, base, old.interval_ns});
 }
 
 bool visitor_queue_join(struct visitor_queue *queue, uint32_t burst, uint64_t max_wait_ns,

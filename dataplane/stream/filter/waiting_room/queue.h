@@ -29,6 +29,9 @@ struct queue_place {
 // Must precede the other functions. Waiting visitors keep their order, and advance at the new rate.
 void visitor_queue_set_rate(struct visitor_queue *queue, uint64_t interval_ns, uint64_t now_ns);
 
+// Continues at `now_ns` where the queue stood at `before_ns`, after the clock was set back.
+void visitor_queue_rewind(struct visitor_queue *queue, uint64_t before_ns, uint64_t now_ns);
+
 // Takes the last place. An idle queue has `burst` places whose turn is `now_ns`. Returns false, and
 // takes none, if the turn would be more than `max_wait_ns` away.
 bool visitor_queue_join(struct visitor_queue *queue, uint32_t burst, uint64_t max_wait_ns,

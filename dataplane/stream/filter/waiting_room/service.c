@@ -7,6 +7,12 @@
 
 #define ROOM_SLOTS (2 * CONFIG_WAITING_ROOMS_MAX + 1) // of two configurations, after slot 0
 
+struct room_service {
+    struct room_state *file; // owned; NULL until there is a room
+    uint64_t seen_ns;        // the wall clock at the last turn; 0 without rooms
+    bool has_retired;        // the next process sets the schedules
+};
+
 static const struct stats_family families[] = {
     {"weir_waiting_room_requests_total", "Requests that a waiting room decided on, by result.",
      STATS_COUNTER, WAITING_RESULTS *ROOM_SLOTS, false},
@@ -24,7 +30,7 @@ static const char *room_name(const struct config *config, uint32_t index)
 
 static enum error prepare(const struct service_context *context, char *errbuf)
 {
-    struct room_state **file = context->state;
+    struct room_state **file = &((struct room_service *)context->state)->file;
     if (!context->shared || *file)
         return ERROR_NONE;
     *file = room_state_open(context->state_prefix);
@@ -33,14 +39,32 @@ static enum error prepare(const struct service_context *context, char *errbuf)
                                  "out of memory for the waiting rooms");
 }
 
+// Otherwise a room would admit nobody until the clock has made up for a step back.
+static void follow_clock(const struct service_context *context, uint64_t monotonic_ns)
+{
+    struct room_service *service = context->state;
+    const struct waiting_rooms *rooms = service->has_retired ? NULL : context->shared;
+    uint64_t now_ns = rooms ? clock_realtime_ns() : 0;
+    for (uint32_t i = 0; rooms && now_ns < service->seen_ns && i < rooms->count; i++)
+        visitor_queue_rewind(&rooms->rooms[i].record->queue, service->seen_ns, now_ns);
+    service->seen_ns = now_ns;
+}
+
 static void commit(const struct service_context *context)
 {
-    waiting_rooms_bind(context->shared, *(struct room_state **)context->state);
+    struct room_service *service = context->state;
+    waiting_rooms_bind(context->shared, service->file);
+    follow_clock(context, 0);
+}
+
+static void retire(void *state)
+{
+    ((struct room_service *)state)->has_retired = true;
 }
 
 static void stop(void *state)
 {
-    room_state_close(*(struct room_state **)state);
+    room_state_close(((struct room_service *)state)->file);
 }
 
 static json_t *describe(const struct service_context *context, const struct waiting_room *room,
@@ -70,7 +94,7 @@ static void show(const struct service_context *context, const json_t *arguments,
 }
 
 const struct filter_service waiting_room_service = {
-    .state_size = sizeof(struct room_state *),
+    .state_size = sizeof(struct room_service),
     .state_files = (const char *const[]){".waiting-rooms", NULL},
     .metrics = {METRIC_FAMILIES(families), .object_label = "room", .parts = results,
                 .part_count = WAITING_RESULTS, .object_name = room_name},
@@ -79,5 +103,7 @@ const struct filter_service waiting_room_service = {
     .check = waiting_rooms_check,
     .prepare = prepare,
     .commit = commit,
+    .turn = follow_clock,
+    .retire = retire,
     .stop = stop,
 };
