@@ -66,6 +66,10 @@ bool tls_groups_check(const char *list, char *why);
 enum error tls_context_create(const struct config *config, const struct config_listener *listener,
                               struct tls_context **context, char *why);
 
+// Makes a listener's handshakes accept certificates outside their validity period. That suits only
+// a CA of Weir's own. Call it before the context is used.
+void tls_context_ignore_dates(struct tls_context *context);
+
 // Returns a listener's certificate, by its position in `tls.certificates`. The context owns it.
 const struct tls_certificate *tls_context_certificate(const struct tls_context *context,
                                                       uint32_t index);
@@ -81,6 +85,7 @@ struct tls_client_options {
     const char *crl_file;     // NULL: revocation is not checked
     uint32_t verify_depth;    // intermediate certificates at most; 0: OpenSSL's limit
     bool skips_verification;
+    bool ignores_dates; // as with tls_context_ignore_dates()
 };
 
 // Creates the context for connections to servers. Errors are those of tls_context_create().

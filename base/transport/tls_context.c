@@ -230,6 +230,19 @@ static int accept_any_certificate(X509_STORE_CTX *chain, void *argument)
     return 1;
 }
 
+// The flag is not set on the CA store, which other contexts may share.
+static void ignore_dates(SSL_CTX *ctx)
+{
+    X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ctx), X509_V_FLAG_NO_CHECK_TIME);
+}
+
+void tls_context_ignore_dates(struct tls_context *context)
+{
+    CHECK(context->settings.is_server); // client contexts are shared
+    context->settings.ignores_dates = true;
+    ignore_dates(context->ctx);
+}
+
 // Adds the certificates, the CAs and the callbacks to the result of open_ctx().
 static bool complete_ctx(struct tls_context *context, SSL_CTX *ctx)
 {
@@ -243,6 +256,8 @@ static bool complete_ctx(struct tls_context *context, SSL_CTX *ctx)
         SSL_CTX_set1_cert_store(ctx, context->trust->store);
     if (context->settings.verify_depth > 0)
         SSL_CTX_set_verify_depth(ctx, (int)context->settings.verify_depth);
+    if (context->settings.ignores_dates)
+        ignore_dates(ctx);
     if (context->settings.is_server)
         return complete_server_ctx(context, ctx);
     tls_resume_enable(ctx);
@@ -350,6 +365,7 @@ static void digest_client(struct tls_context *context, const struct tls_client_o
     if (options->ciphers)
         SHA256((const uint8_t *)options->ciphers, strlen(options->ciphers), parts[2]);
     parts[0][0] ^= (uint8_t)options->verify_depth;
+    parts[0][1] ^= (uint8_t)options->ignores_dates;
     SHA256((const uint8_t *)parts, sizeof(parts), context->digest);
 }
 
@@ -357,6 +373,7 @@ static enum error set_up_client(struct tls_context *context,
                                 const struct tls_client_options *options, char *why)
 {
     context->settings.verify_depth = options->verify_depth;
+    context->settings.ignores_dates = options->ignores_dates;
     if (!string_copy_optional(options->ciphers, &context->settings.ciphers))
         return ERROR_NO_MEMORY;
     enum error error = open_ctx(&context->settings, &context->ctx, why);

@@ -43,7 +43,7 @@ struct tls_settings {
     const char *protocol;                  // the only one that ALPN may select; static; NULL: HTTP
     enum config_client_certificate client;
     uint32_t verify_depth;
-    bool is_server, needs_1_3, offers_http2;
+    bool is_server, needs_1_3, offers_http2, ignores_dates;
 };
 
 struct tls_context {

@@ -123,6 +123,7 @@ struct api_options {
     // Whether `rights` can be trusted to lack what was revoked; gets `context`. For a look at what
     // this member knows, `stale` ones do.
     bool (*knows_rights)(void *context, bool stale);
+    uint64_t (*time_ms)(void *context); // the time of day by which tokens expire
     struct audit *audit;
     struct audit *strangers; // what they are denied: apart, so that it pushes out nothing else
     const struct api_route *routes; // ends with a NULL method

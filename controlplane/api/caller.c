@@ -6,7 +6,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/os/clock.h"
 #include "base/os/interface.h"
 #include "base/os/privilege.h"
 #include "controlplane/api/api_priv.h"
@@ -56,7 +55,7 @@ static bool is_key(const char *key, const char *token)
 
 static void find_bearer(const struct api *api, const char *token, struct caller *caller)
 {
-    uint64_t now_ms = clock_realtime_ms();
+    uint64_t now_ms = api->options.time_ms(api->options.context);
     struct rights_caller found;
     caller->by_cluster = !is_key(api->options.key, token);
     if (!caller->by_cluster) {

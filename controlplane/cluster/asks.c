@@ -19,28 +19,13 @@ static struct ask *ask_of(struct cluster *cluster, uint64_t ticket)
     return &cluster->asks[ticket % CLUSTER_ASKS_MAX];
 }
 
-// The cluster's clock follows the leader's wall clock forward at once. When the wall clock is
-// behind, the cluster's clock keeps its pace until rewind_clock() has set it back.
-uint64_t asks_clock_ms(struct cluster *cluster)
-{
-    uint64_t real_ms = clock_realtime_ms();
-    uint64_t now_ms = clock_monotonic_ns() / NANOSECONDS_PER_MILLISECOND;
-    uint64_t known_ms = machines_now_ms(cluster->machines);
-    if (now_ms < cluster->rewinds_until_ms)
-        return real_ms; // a later timestamp would undo the rewind
-    if (known_ms > now_ms + cluster->epoch_ms)
-        cluster->epoch_ms = known_ms - now_ms;
-    uint64_t ms = now_ms + cluster->epoch_ms;
-    return ms > real_ms ? ms : real_ms;
-}
-
 void asks_submit(struct cluster *cluster, struct span command)
 {
     uint8_t *stamped = command.size >= MACHINES_ORIGIN_SIZE ? malloc(command.size) : NULL;
     if (!stamped)
         return;
     memcpy(stamped, command.data, command.size);
-    store_be64(stamped + MACHINES_ORIGIN_AT_MS, asks_clock_ms(cluster));
+    store_be64(stamped + MACHINES_ORIGIN_AT_MS, clocks_stamp_ms(cluster));
     replica_submit(cluster->replica, span_of(stamped, command.size)); // else it is asked for again
     free(stamped);
 }
@@ -62,7 +47,7 @@ static void dispatch(struct cluster *cluster, uint64_t ticket)
                                            .start = cluster->start,
                                            .ticket = ticket,
                                            .settled = cluster->settled,
-                                           .ms = asks_clock_ms(cluster)};
+                                           .ms = clocks_stamp_ms(cluster)};
     machines_write_origin(&origin, ask->command);
     ask->sent_ms = cluster->now_ms;
     if (!ask->look || replica_read(cluster->replica, ticket) != ERROR_NONE)
@@ -174,7 +159,7 @@ static bool submit_clock(struct cluster *cluster, uint64_t rewind_ms)
 {
     const struct machines_origin now = {.member = cluster->self.id,
                                         .ticket = MACHINES_TICKET_OF_CLOCK,
-                                        .ms = asks_clock_ms(cluster)};
+                                        .ms = clocks_stamp_ms(cluster)};
     uint8_t command[MACHINES_ORIGIN_SIZE + sizeof(uint64_t)];
     machines_write_origin(&now, command);
     store_be64(command + MACHINES_ORIGIN_SIZE, rewind_ms);
@@ -184,14 +169,16 @@ static bool submit_clock(struct cluster *cluster, uint64_t rewind_ms)
 
 static void rewind_clock(struct cluster *cluster)
 {
-    uint64_t cluster_ms = asks_clock_ms(cluster);
-    uint64_t real_ms = clock_realtime_ms();
+    uint64_t cluster_ms = clocks_stamp_ms(cluster);
+    uint64_t real_ms = cluster_time_ms(cluster);
     if (cluster_ms <= real_ms + DRIFT_MS || cluster->knowledge != CLUSTER_CURRENT ||
         !submit_clock(cluster, real_ms))
         return;
-    cluster->rewinds_until_ms = cluster->now_ms + CLUSTER_WAIT_MS;
-    log_warning("cluster clock set back to the leader's system clock",
-                LOG_UINT("step_ms", cluster_ms - real_ms));
+    cluster->clocks.rewinds_until_ms = cluster->now_ms + CLUSTER_WAIT_MS;
+    clocks_review(cluster);
+    if (!cluster->clocks.is_wrong) // which has a warning of its own
+        log_warning("cluster clock set back to the leader's system clock",
+                    LOG_UINT("step_ms", cluster_ms - real_ms));
 }
 
 void asks_turn(struct cluster *cluster)
@@ -208,7 +195,7 @@ void asks_turn(struct cluster *cluster)
                  admit(cluster, ticket))
             dispatch(cluster, ticket);
     }
-    if (machines_end_ms(cluster->machines) <= asks_clock_ms(cluster))
+    if (machines_end_ms(cluster->machines) <= clocks_stamp_ms(cluster))
         submit_clock(cluster, 0);
 }
 

@@ -40,7 +40,7 @@ struct cluster_backup cluster_capture_backup(struct cluster *cluster)
     uint32_t version = machines_state_version(cluster->machines);
     return (struct cluster_backup){.states = states,
                                    .version = version > CLUSTER_VERSION_DRAINS ? version : 1,
-                                   .created_ms = asks_clock_ms(cluster)};
+                                   .created_ms = clocks_stamp_ms(cluster)};
 }
 
 char *cluster_encode_backup(const struct cluster_backup *backup)

@@ -171,6 +171,13 @@ bool cluster_lacks_space(const struct cluster *cluster);
 bool cluster_has_diverged(const struct cluster *cluster);
 #define CLUSTER_DIVERGED_REMEDY "remove the node from the cluster, and join it again with --force"
 
+// Returns the milliseconds since 1970 by the system clock, or by the other nodes if they outvote
+// it.
+uint64_t cluster_time_ms(const struct cluster *cluster);
+// Returns true if the system clock is outvoted, or not set.
+bool cluster_has_wrong_clock(const struct cluster *cluster);
+#define CLUSTER_CLOCK_REMEDY "check NTP with timedatectl on each node"
+
 // Writes a sentence about how many voters answer and which do not, into ERRBUF_SIZE bytes.
 void cluster_describe_quorum(const struct cluster *cluster, char *text);
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/bytes/cursor.h"
+#include "controlplane/cluster/clock_vote.h"
 #include "controlplane/cluster/cluster.h"
 #include "controlplane/cluster/encoder.h"
 #include "controlplane/cluster/journal.h"
@@ -60,6 +61,13 @@ struct contact {
     struct state_digest digests[DIGEST_POINTS];
     uint64_t compared_index; // of the digests that `differs` is about; 0: none were comparable
     bool differs;
+    struct peer_clock clock;
+};
+
+struct clocks {
+    uint64_t base_ms, base_at_ms; // the cluster's clock, or 0, and the monotonic clock at that time
+    uint64_t rewinds_until_ms;    // a command that sets the clock back is in flight
+    bool is_wrong;                // the system clock is outvoted, or not set
 };
 
 struct comparison {
@@ -102,12 +110,11 @@ struct cluster {
     struct machines *machines;
     struct encoder encoder;
     struct roster roster;
-    uint64_t start;    // how often this member has started
-    uint64_t now_ms;   // monotonic
-    uint64_t epoch_ms; // what the cluster's clock was ahead of that one at the most
+    uint64_t start;  // how often this member has started
+    uint64_t now_ms; // monotonic
+    struct clocks clocks;
     uint64_t duties_ms;
     uint32_t duties_members;  // the size of the membership when the duties last ran
-    uint64_t renews_ms;       // when the certificate is looked at
     uint32_t next_place;      // in the roster, where the next duty is looked for
     uint64_t ticket, settled; // of the next command; the first that is not settled
     bool failed;              // its state is worth nothing: none of it is kept
@@ -121,13 +128,12 @@ struct cluster {
     struct observation observations[ROSTER_MAX];
     struct comparison comparison;
     struct rollback_guard guard;
-    bool records_version;      // a `member.version` command is in flight
-    uint64_t rewinds_until_ms; // a command that sets the clock back is in flight
-    uint64_t logged_leader;    // the leader named by the last log line
-    uint64_t leaderless_ms;    // when the lack of a leader is logged next; 0: there is one
-    bool logged_full;          // the full disk has been logged
-    bool is_new;               // this start created the cluster
-    bool enters;               // the first node is adding itself to the roster
+    bool records_version;   // a `member.version` command is in flight
+    uint64_t logged_leader; // the leader named by the last log line
+    uint64_t leaderless_ms; // when the lack of a leader is logged next; 0: there is one
+    bool logged_full;       // the full disk has been logged
+    bool is_new;            // this start created the cluster
+    bool enters;            // the first node is adding itself to the roster
     uint64_t successor, successor_ends_ms; // to whom this member is to give way, or 0; until when
     struct ask asks[CLUSTER_ASKS_MAX];
 };
@@ -152,8 +158,7 @@ enum error cluster_check_address(const char *address, char *why);
 
 // asks.c
 void asks_turn(struct cluster *cluster);
-uint64_t asks_clock_ms(struct cluster *cluster); // what the cluster's clock would say now
-void asks_send_again(struct cluster *cluster);   // another one leads
+void asks_send_again(struct cluster *cluster); // another one leads
 void asks_settle(struct cluster *cluster, const struct machines_origin *origin,
                  const json_t *answer);
 void asks_give_up(struct cluster *cluster);
@@ -163,6 +168,11 @@ void asks_recall(struct cluster *cluster);
 void asks_look(struct cluster *cluster, uint64_t ticket, enum error error);
 // A member's command, for who leads: this member stamps it with its clock.
 void asks_submit(struct cluster *cluster, struct span command);
+
+// clocks.c
+uint64_t clocks_stamp_ms(struct cluster *cluster); // the time for a command that is submitted now
+void clocks_read(struct contact *contact, struct cursor *heartbeat);
+void clocks_review(struct cluster *cluster); // logs when the system clock turns wrong or right
 
 // transfer.c
 void cluster_transfer_turn(struct cluster *cluster);
@@ -188,7 +198,7 @@ void versions_turn(struct cluster *cluster);                      // once in eac
 bool versions_admit(const struct cluster *cluster, const json_t *joiner, struct ipc_reply *reply);
 
 // comparison.c
-#define COMPARISON_BYTES (DIGEST_POINTS * 2 * sizeof(uint64_t)) // at the end of a heartbeat
+#define COMPARISON_BYTES (DIGEST_POINTS * 2 * sizeof(uint64_t))              // in a heartbeat
 void comparison_note_command(struct cluster *cluster, uint64_t previous_ms); // the clock before it
 void comparison_turn(struct cluster *cluster);
 void comparison_write(const struct cluster *cluster, uint8_t to[static COMPARISON_BYTES]);

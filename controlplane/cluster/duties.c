@@ -156,6 +156,7 @@ void duties_turn(struct cluster *cluster)
     move(cluster);
     versions_turn(cluster);
     comparison_turn(cluster);
+    clocks_review(cluster);
     quorum_send_heartbeats(cluster, &membership);
     if (cluster_view(cluster).leads && !replica_is_changing(cluster->replica) &&
         cluster->roster.count > 0 && !remove_others(cluster, &membership))
@@ -212,8 +213,8 @@ static void ask_for_joiner(struct joiner *joiner, const char *method, const json
 
 static bool would_add(const struct joiner *joiner, struct ipc_reply *reply)
 {
-    return roster_would_add(&joiner->cluster->roster, joiner->asked, asks_clock_ms(joiner->cluster),
-                            reply);
+    return roster_would_add(&joiner->cluster->roster, joiner->asked,
+                            clocks_stamp_ms(joiner->cluster), reply);
 }
 
 static void decide_join(void *context, const json_t *answer)

@@ -13,14 +13,11 @@
 #include <unistd.h>
 
 #include "base/hash/random.h"
-#include "base/os/clock.h"
 #include "base/os/file.h"
 #include "controlplane/cluster/digest.h"
 #include "controlplane/cluster/machine.h"
 
-#define AUTHORITY_DAYS   (30l * 365l)
-#define MEMBER_DAYS      90l
-#define EARLIER_DAYS     1l // clocks of members differ
+#define NO_EXPIRY        ((time_t)253402300799) // 9999-12-31, RFC 5280 section 4.1.2.5
 #define CERTIFICATE_SIZE 640
 #define AUTHORITY_NAME   "weir cluster"
 
@@ -128,11 +125,11 @@ static bool set_serial(X509 *certificate)
     return set;
 }
 
-static bool set_up(X509 *certificate, const char *name, long days, time_t now)
+static bool set_up(X509 *certificate, const char *name)
 {
     return set_serial(certificate) && X509_set_version(certificate, X509_VERSION_3) == 1 &&
-           X509_time_adj_ex(X509_getm_notBefore(certificate), -EARLIER_DAYS, 0, &now) &&
-           X509_time_adj_ex(X509_getm_notAfter(certificate), (int)days, 0, &now) &&
+           ASN1_TIME_set(X509_getm_notBefore(certificate), 0) &&
+           ASN1_TIME_set(X509_getm_notAfter(certificate), NO_EXPIRY) &&
            set_name(X509_get_subject_name(certificate), name);
 }
 
@@ -148,13 +145,13 @@ static bool set_uses(X509 *certificate, const X509 *issuer, const char *name)
 }
 
 // `authority` NULL: signs itself.
-static enum error make_pair(const char *name, const struct pair *authority, long days, time_t now,
-                            struct pair *made, char *why)
+static enum error make_pair(const char *name, const struct pair *authority, struct pair *made,
+                            char *why)
 {
     *made = (struct pair){.certificate = X509_new(), .key = EVP_EC_gen("P-256")};
     if (made->certificate && made->key) {
         const struct pair *issuer = authority ? authority : made;
-        if (set_up(made->certificate, name, days, now) &&
+        if (set_up(made->certificate, name) &&
             X509_set_issuer_name(made->certificate, X509_get_subject_name(issuer->certificate)) ==
                 1 &&
             X509_set_pubkey(made->certificate, made->key) == 1 &&
@@ -173,7 +170,7 @@ enum error identity_found(const char *folder, bool anew, char *why)
         return error_explain(why, ERRBUF_SIZE, ERROR_EXISTS,
                              "%s exists: this node already belongs to a cluster", paths.authority);
     struct pair authority;
-    enum error error = make_pair(AUTHORITY_NAME, NULL, AUTHORITY_DAYS, time(NULL), &authority, why);
+    enum error error = make_pair(AUTHORITY_NAME, NULL, &authority, why);
     if (error)
         return error;
     error = write_pair(paths.authority, &authority, why);
@@ -334,28 +331,20 @@ static bool is_of(const X509 *certificate, const char *name)
                            X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) == 1;
 }
 
-static bool lasts(const X509 *certificate, time_t now)
+static bool never_expires(const X509 *certificate)
 {
-    int days, seconds;
-    ASN1_TIME *then = ASN1_TIME_set(NULL, now);
-    bool known = then && ASN1_TIME_diff(&days, &seconds, then, X509_get0_notAfter(certificate));
-    ASN1_TIME_free(then);
-    // One that lasts longer was signed while the clock was ahead: others do not believe it yet.
-    return known && days > MEMBER_DAYS / 3 && days <= MEMBER_DAYS;
+    return ASN1_TIME_cmp_time_t(X509_get0_notAfter(certificate), NO_EXPIRY) == 0;
 }
 
-enum error identity_sign(const char *folder, const char *name, uint64_t realtime_ns,
-                         bool *signed_anew, char *why)
+enum error identity_sign(const char *folder, const char *name, char *why)
 {
     struct identity_paths paths = identity_paths(folder);
-    time_t now = (time_t)(realtime_ns / NANOSECONDS_PER_SECOND);
     struct pair authority, member;
-    *signed_anew = false;
     enum error error = read_authority(folder, &authority, why);
     if (error)
         return error;
     if (read_pair(paths.member, &member, why) == ERROR_NONE) {
-        bool good = is_of(member.certificate, name) && lasts(member.certificate, now) &&
+        bool good = is_of(member.certificate, name) && never_expires(member.certificate) &&
                     X509_verify(member.certificate, authority.key) == 1;
         pair_fini(&member);
         if (good) {
@@ -363,13 +352,12 @@ enum error identity_sign(const char *folder, const char *name, uint64_t realtime
             return ERROR_NONE;
         }
     }
-    error = make_pair(name, &authority, MEMBER_DAYS, now, &member, why);
+    error = make_pair(name, &authority, &member, why);
     if (!error) {
         error = write_pair(paths.member, &member, why);
         pair_fini(&member);
     }
     pair_fini(&authority);
-    *signed_anew = !error;
     return error;
 }
 

@@ -1,6 +1,8 @@
 // Who is a member of a cluster: whoever shows a certificate that the cluster signed. The cluster is
-// its own authority. Each member has the authority's key and so signs its own certificate, anew
-// long before it ends; whoever has the key could take the cluster over, as could any member.
+// its own authority. Each member has the authority's key and so signs its own certificate.
+// Whoever has the key could take the cluster over, as could any member. An expiry would thus
+// protect nothing, so certificates are valid at all times, and peers ignore the dates of older
+// ones.
 //
 // Files in a member's folder, readable by it alone: `authority.pem` (certificate and key) and
 // `member.pem` (the same of the member). Who joined has `token.pem`, too: the authority's
@@ -62,10 +64,8 @@ bool identity_read_address(const char *folder, char *address, size_t size);
 enum error identity_give(const char *folder, char pem[IDENTITY_PEM_SIZE], char *why);
 enum error identity_take(const char *folder, struct span pem, char *why);
 
-// Signs the member's certificate if there is none of that name, or a third of its life is left.
-// `*signed_anew` says whether it did.
-enum error identity_sign(const char *folder, const char *name, uint64_t realtime_ns,
-                         bool *signed_anew, char *why);
+// Signs the member's certificate, unless it has one of that name that never expires.
+enum error identity_sign(const char *folder, const char *name, char *why);
 
 // A token for a secret, and back. The authority's certificate is written to a file of its own at
 // `path`, for who checks with whom it speaks. ERROR_INVALID: it is no token.

@@ -1,6 +1,8 @@
 cluster_lib = static_library('cluster',
   'asks.c',
   'backup.c',
+  'clock_vote.c',
+  'clocks.c',
   'cluster.c',
   'comparison.c',
   'digest.c',

@@ -625,8 +625,8 @@ enum error peers_ask(struct transport *transport, const struct peer_address *mem
     uint8_t text[QUESTION_SIZE_MAX] = {GREETING_VERSION};
     struct tls_context *tls;
     CHECK(question.size < sizeof(text));
-    if (tls_context_create_client(&(struct tls_client_options){.ca_file = authority}, &tls, why) !=
-        ERROR_NONE)
+    const struct tls_client_options client = {.ca_file = authority, .ignores_dates = true};
+    if (tls_context_create_client(&client, &tls, why) != ERROR_NONE)
         return ERROR_REFUSED;
     memcpy(text + 1, question.data, question.size);
     struct question asked = {.transport = transport,
@@ -635,7 +635,7 @@ enum error peers_ask(struct transport *transport, const struct peer_address *mem
                              .answer = answer,
                              .size = *size,
                              .failure = "TLS handshake failed: that address is not a peer port of "
-                                        "the cluster that issued the token, or a clock is wrong"};
+                                        "the cluster that issued the token"};
     struct transport_address address = transport_address_of(&member->address, member->port);
     struct connection *below = transport_connect(transport, &address, &question_user, &asked);
     asked.connection = below ? tls_connect(transport, tls, below, IDENTITY_ANY_MEMBER) : NULL;
@@ -657,7 +657,7 @@ enum error peers_ask(struct transport *transport, const struct peer_address *mem
 
 // ---- All of them.
 
-enum error peers_renew(struct peers *peers, char *why)
+static enum error create_tls_contexts(struct peers *peers, char *why)
 {
     uint32_t first = 0;
     struct config_certificate own = {
@@ -671,22 +671,13 @@ enum error peers_renew(struct peers *peers, char *why)
                 .client_authorities = peers->paths.authority},
     };
     const struct config config = {.certificates = &own, .certificate_count = 1};
-    struct tls_context *accepting, *connecting;
-    enum error error = tls_context_create(&config, &listener, &accepting, why);
+    enum error error = tls_context_create(&config, &listener, &peers->accepting, why);
     if (error)
         return error;
-    const struct tls_client_options client = {.ca_file = peers->paths.authority,
-                                              .identity = peers->paths.member};
-    error = tls_context_create_client(&client, &connecting, why);
-    if (error) {
-        tls_context_release(accepting);
-        return error;
-    }
-    tls_context_release(peers->accepting);
-    tls_context_release(peers->connecting);
-    peers->accepting = accepting;
-    peers->connecting = connecting;
-    return ERROR_NONE;
+    tls_context_ignore_dates(peers->accepting);
+    const struct tls_client_options client = {
+        .ca_file = peers->paths.authority, .identity = peers->paths.member, .ignores_dates = true};
+    return tls_context_create_client(&client, &peers->connecting, why);
 }
 
 enum error peers_create(const struct peers_options *options, const struct peers_user *user,
@@ -705,7 +696,7 @@ enum error peers_create(const struct peers_options *options, const struct peers_
         made->peers[i].peers = made;
         made->peers[i].end = &made->peers[i].first;
     }
-    enum error error = peers_renew(made, why);
+    enum error error = create_tls_contexts(made, why);
     if (!error && transport_listen(made->transport, options->fd, &listener_user, made,
                                    &made->listener) != ERROR_NONE)
         error = error_explain(why, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory");

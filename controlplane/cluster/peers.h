@@ -51,9 +51,6 @@ enum error peers_create(const struct peers_options *options, const struct peers_
                         void *context, struct peers **peers, char *why);
 void peers_destroy(struct peers *peers); // NULL is allowed
 
-// Takes our certificate anew from its file, for connections from now on.
-enum error peers_renew(struct peers *peers, char *why);
-
 // Who is connected to us has said where it is reached: that counts, rather than `to`.
 void peers_send(struct peers *peers, const struct peer_address *to, uint8_t kind,
                 struct span message);

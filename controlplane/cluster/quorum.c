@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/bytes/byteorder.h"
 #include "base/ipc/json_get.h"
 #include "base/log.h"
 #include "base/os/clock.h"
@@ -24,8 +25,9 @@ struct tally {
 
 void quorum_send_heartbeats(struct cluster *cluster, const struct membership *membership)
 {
-    uint8_t heartbeat[2 + COMPARISON_BYTES] = {'h', cluster->self.version};
+    uint8_t heartbeat[2 + COMPARISON_BYTES + sizeof(uint64_t)] = {'h', cluster->self.version};
     comparison_write(cluster, heartbeat + 2);
+    store_be64(heartbeat + 2 + COMPARISON_BYTES, clock_realtime_ms());
     for (uint32_t i = 0; i < membership->count; i++) {
         struct peer_address to = {.id = membership->members[i].id};
         if (to.id != cluster->self.id &&
@@ -46,6 +48,7 @@ void quorum_hear_heartbeat(struct cluster *cluster, uint64_t from, struct span h
     slot->heard_ms = clock_monotonic_ns() / NANOSECONDS_PER_MILLISECOND;
     slot->version = cursor_u8(&cursor);
     comparison_read(slot, &cursor);
+    clocks_read(slot, &cursor);
 }
 
 const struct contact *quorum_find_contact(const struct cluster *cluster, uint64_t id)

@@ -111,6 +111,12 @@ static void receive_file_message(void *context, const char *member, struct span 
         file_store_receive(controlplane->store, member, message);
 }
 
+static uint64_t read_time_ms(void *context)
+{
+    const struct controlplane *controlplane = context;
+    return cluster_time_ms(controlplane->cluster);
+}
+
 static bool knows_rights(void *context, bool stale)
 {
     const struct controlplane *controlplane = context;
@@ -337,6 +343,7 @@ static enum error start_api(struct controlplane *controlplane, const char *const
                                     .key = controlplane->key,
                                     .rights = controlplane->rights,
                                     .knows_rights = knows_rights,
+                                    .time_ms = read_time_ms,
                                     .audit = controlplane->audit,
                                     .strangers = controlplane->strangers,
                                     .routes = controlplane_routes,

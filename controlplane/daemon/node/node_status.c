@@ -31,6 +31,7 @@ static const struct state {
     {"behind", "its data plane does not run the active revision: see weirctl config history"},
     {"edited", "its configuration was edited outside the cluster: see weirctl config history"},
     {"drained", "it is out of service until weirctl node undrain"},
+    {"wrong-clock", "its clock is not set, or differs from the cluster's: " CLUSTER_CLOCK_REMEDY},
     {"ok", NULL},
 };
 
@@ -47,11 +48,12 @@ static json_t *create_report(const struct controlplane *controlplane)
     const struct node *node = controlplane->node;
     json_t *drain = json_object_get(plane.heartbeat, "drain");
     json_t *conditions = json_pack(
-        "{s:b, s:b, s:b, s:b, s:b, s:b, s:b, s:b}", "down", !plane.up, "stuck",
+        "{s:b, s:b, s:b, s:b, s:b, s:b, s:b, s:b, s:b}", "down", !plane.up, "stuck",
         node_status_is_stuck(controlplane), "stopping", get_flag(plane.heartbeat, "stopping"),
         "disk-full", cluster_lacks_space(controlplane->cluster), "diverged",
         cluster_has_diverged(controlplane->cluster), "refusing", node && node_refused_update(node),
-        "edited", node && node_is_edited(node), "drained", drain != NULL);
+        "edited", node && node_is_edited(node), "drained", drain != NULL, "wrong-clock",
+        cluster_has_wrong_clock(controlplane->cluster));
     bool is_current = cluster_knowledge(controlplane->cluster) == CLUSTER_CURRENT;
     bool is_updating = node && node_is_updating(node) && !node_status_is_stuck(controlplane);
     return json_pack("{s:o, s:b, s:b, s:I, s:s?, s:o*, s:O*, s:O*}", "conditions", conditions,

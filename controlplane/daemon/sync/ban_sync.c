@@ -87,7 +87,7 @@ static void call_plane(void *context, uint64_t now_ns)
         sync->applied = 0;
     }
     const struct cluster_bans *bans = &sync->bans;
-    uint64_t now_ms = clock_realtime_ms();
+    uint64_t now_ms = cluster_time_ms(sync->base.node.cluster);
     sync->sent = sync->applied;
     json_t *rows = sync->applied < bans->version
                        ? cluster_bans_next(bans, sync->applied, now_ms, &sync->sent)

@@ -4,7 +4,6 @@ import contextlib
 import os
 import resource
 import socket
-import time
 
 import harness
 from cluster import AWAY, MEMBER_PORT, Client, Cluster, Refused, Repeater, persist
@@ -144,27 +143,6 @@ class Outages(NodesTest):
         os.unlink(rest)
         self.cluster.agree()
         self.assertEqual(keys, sorted(full.keys("full")))
-
-    def test_an_expired_certificate_is_refused_and_renewed(self):
-        leader = self.cluster.leader()
-        late = next(member for member in self.cluster.members if member is not leader)
-        key, asked, made = (self.lab.path(name) for name in ("key.pem", "asked.pem", "made.pem"))
-        authority = os.path.join(late.state, "authority.pem")
-        run(["openssl", "req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc",
-             "-subj", f"/CN={late.name}", "-keyout", key, "-out", asked])
-        run(["openssl", "x509", "-req", "-in", asked, "-days", "0", "-out", made,
-             "-CA", authority, "-CAkey", authority])
-        time.sleep(1.1)  # it holds for this second
-        run(["openssl", "s_client", "-connect", leader.address, "-cert", made, "-key", key],
-            check=False)
-        leader.control.wait_for_words('why="certificate has expired"', 5)
-        late.kill()
-        with open(os.path.join(late.state, "member.pem"), "wb") as file:
-            for path in (made, key):
-                with open(path, "rb") as part:
-                    file.write(part.read())
-        late.start()
-        self.cluster.agree()
 
 
 class Alone(harness.LabTest):

@@ -70,6 +70,11 @@ static inline int tear_down(void **state)
     return rmdir(directory); // fails where a socket was left
 }
 
+static inline uint64_t read_time_ms(void *context)
+{
+    return clock_realtime_ms();
+}
+
 static inline bool knows_rights(void *context, bool stale)
 {
     return true;
@@ -79,6 +84,7 @@ static inline struct api_options options_of(const struct api_route *routes, void
 {
     return (struct api_options){.address = address,
                                 .knows_rights = knows_rights,
+                                .time_ms = read_time_ms,
                                 .socket = path,
                                 .key = "open",
                                 .rights = tokens,

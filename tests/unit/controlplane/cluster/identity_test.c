@@ -6,10 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/os/clock.h"
 #include "tests/test.h"
-
-#define DAY_NS (24ull * 3600 * NANOSECONDS_PER_SECOND)
 
 static char why[ERRBUF_SIZE];
 
@@ -27,26 +24,25 @@ static void remove_folder(const char *folder)
     assert_int_equal(rmdir(folder), 0);
 }
 
-static void a_member_signs_itself_anew_in_time(void **state)
+// Returns the inode of the certificate's file, which a replacement changes.
+static ino_t sign(const char *folder, const char *name)
+{
+    struct stat status;
+    assert_int_equal(identity_sign(folder, name, why), ERROR_NONE);
+    assert_int_equal(stat(identity_paths(folder).member, &status), 0);
+    return status.st_ino;
+}
+
+static void a_certificate_is_kept_until_the_name_changes(void **state)
 {
     char folder[32];
-    bool anew;
-    uint64_t now_ns = clock_realtime_ns();
     make_folder(folder);
-    assert_int_equal(identity_sign(folder, "a", now_ns, &anew, why), ERROR_NOT_FOUND);
+    assert_int_equal(identity_sign(folder, "a", why), ERROR_NOT_FOUND);
     assert_int_equal(identity_found(folder, false, why), ERROR_NONE);
     assert_int_equal(identity_found(folder, false, why), ERROR_EXISTS);
-    assert_int_equal(identity_sign(folder, "a", now_ns, &anew, why), ERROR_NONE);
-    assert_true(anew);
-    assert_int_equal(identity_sign(folder, "a", now_ns + 55 * DAY_NS, &anew, why), ERROR_NONE);
-    assert_false(anew);
-    assert_int_equal(identity_sign(folder, "a", now_ns + 65 * DAY_NS, &anew, why), ERROR_NONE);
-    assert_true(anew);
-    assert_int_equal(identity_sign(folder, "b", now_ns, &anew, why), ERROR_NONE);
-    assert_true(anew); // another name
-    assert_int_equal(identity_sign(folder, "b", now_ns + 400 * DAY_NS, &anew, why), ERROR_NONE);
-    assert_int_equal(identity_sign(folder, "b", now_ns, &anew, why), ERROR_NONE);
-    assert_true(anew); // the clock was ahead, and nobody would believe it before that day
+    ino_t first = sign(folder, "a");
+    assert_int_equal(sign(folder, "a"), first);
+    assert_int_not_equal(sign(folder, "b"), first);
     struct stat status;
     assert_int_equal(stat(identity_paths(folder).authority, &status), 0);
     assert_int_equal(status.st_mode & 0777, 0600);
@@ -70,7 +66,6 @@ static void starts_are_counted(void **state)
 static void an_authority_moves_to_who_joins(void **state)
 {
     char first[32], second[32], pem[IDENTITY_PEM_SIZE];
-    bool anew;
     make_folder(first);
     make_folder(second);
     assert_int_equal(identity_found(first, false, why), ERROR_NONE);
@@ -78,7 +73,7 @@ static void an_authority_moves_to_who_joins(void **state)
     assert_int_equal(identity_take(second, span_of("nothing", 7), why), ERROR_INVALID);
     assert_int_equal(access(identity_paths(second).authority, F_OK), -1);
     assert_int_equal(identity_take(second, span_of(pem, strlen(pem)), why), ERROR_NONE);
-    assert_int_equal(identity_sign(second, "b", clock_realtime_ns(), &anew, why), ERROR_NONE);
+    assert_int_equal(identity_sign(second, "b", why), ERROR_NONE);
     remove_folder(first);
     remove_folder(second);
 }
@@ -105,7 +100,7 @@ static void a_token_is_read_as_it_was_written(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_member_signs_itself_anew_in_time),
+        cmocka_unit_test(a_certificate_is_kept_until_the_name_changes),
         cmocka_unit_test(starts_are_counted),
         cmocka_unit_test(an_authority_moves_to_who_joins),
         cmocka_unit_test(a_token_is_read_as_it_was_written),

@@ -438,7 +438,7 @@ static void only_the_node_with_another_state_has_diverged(void **state)
         seats[i].cluster->comparison.due_ms = UINT64_MAX;
     uint8_t command[MACHINES_ORIGIN_SIZE];
     machines_write_origin(
-        &(struct machines_origin){.member = 99, .ms = asks_clock_ms(leader()) + 60000}, command);
+        &(struct machines_origin){.member = 99, .ms = clocks_stamp_ms(leader()) + 60000}, command);
     AWAIT(replica_submit(leader()->replica, span_of(command, sizeof(command))) == ERROR_NONE);
     AWAIT(!cluster_has_diverged(seats[1].cluster));
     for (uint32_t i = 0; i < 3; i++)
@@ -614,19 +614,6 @@ static void members_move_to_other_addresses(void **state)
     }
 }
 
-static void a_certificate_is_renewed_while_its_member_runs(void **state)
-{
-    bool anew;
-    uint64_t now_ns = clock_realtime_ns();
-    const char *folder = seats[0].folder;
-    unlink(identity_paths(folder).member);
-    assert_int_equal(identity_sign(folder, "m0", now_ns - 85 * DAY_NS, &anew, why), ERROR_NONE);
-    seats[0].cluster->renews_ms = 0;
-    turn();
-    assert_int_equal(identity_sign(folder, "m0", now_ns, &anew, why), ERROR_NONE);
-    assert_false(anew);
-}
-
 static void who_starts_anew_is_heard(void **state)
 {
     stop(&seats[0]);
@@ -670,7 +657,7 @@ static void a_clock_that_was_ahead_is_set_back(void **state)
     const uint64_t soon_ms = (clock_realtime_ns() + DAY_NS) / NANOSECONDS_PER_MILLISECOND;
     AWAIT(machines_now_ms(leader()->machines) >= ahead.ms);
     for (uint32_t i = 0; i < MEMBERS; i++) // no node's estimate takes it forward again
-        AWAIT((ask(&seats[i], "nothing", NULL), asks_clock_ms(seats[i].cluster) < soon_ms));
+        AWAIT((ask(&seats[i], "nothing", NULL), clocks_stamp_ms(seats[i].cluster) < soon_ms));
     assert_true(machines_now_ms(machines) < soon_ms);
 }
 
@@ -680,11 +667,12 @@ static void an_idle_cluster_sets_its_clock_back_once(void **state)
     const uint64_t step_ms = DAY_NS / NANOSECONDS_PER_MILLISECOND;
     const uint64_t soon_ms = clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND + step_ms / 2;
     for (uint32_t i = 0; i < MEMBERS; i++) {
-        asks_clock_ms(seats[i].cluster);
-        seats[i].cluster->epoch_ms += step_ms;
+        clocks_stamp_ms(seats[i].cluster);
+        seats[i].cluster->clocks.base_ms += step_ms;
     }
     for (uint32_t i = 0; i < MEMBERS; i++)
-        AWAIT(seats[i].cluster->rewinds_until_ms == 0 && asks_clock_ms(seats[i].cluster) < soon_ms);
+        AWAIT(seats[i].cluster->clocks.rewinds_until_ms == 0 &&
+              clocks_stamp_ms(seats[i].cluster) < soon_ms);
 }
 
 static void who_led_can_be_removed(void **state)
@@ -785,7 +773,6 @@ int main(void)
         cmocka_unit_test(the_others_go_on_without_who_led),
         cmocka_unit_test(who_is_not_alone_keeps_its_name),
         cmocka_unit_test(members_move_to_other_addresses),
-        cmocka_unit_test(a_certificate_is_renewed_while_its_member_runs),
         cmocka_unit_test(who_starts_anew_is_heard),
         cmocka_unit_test(who_was_away_follows_who_joined_meanwhile),
         cmocka_unit_test(a_clock_that_was_ahead_is_set_back),

@@ -93,9 +93,7 @@ static void set_up(struct member *member, uint64_t id, const char *name, const c
 
 static void sign(struct member *member)
 {
-    bool anew;
-    assert_int_equal(identity_sign(member->folder, member->name, clock_realtime_ns(), &anew, why),
-                     ERROR_NONE);
+    assert_int_equal(identity_sign(member->folder, member->name, why), ERROR_NONE);
 }
 
 static int begin(void **state)
