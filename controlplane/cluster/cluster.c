@@ -24,7 +24,6 @@
 #define TRAILING_BYTES   (2u << 20)
 #define BACKLOG          64
 #define SPACE_RETRY_MS   500u
-#define RENEW_MS         3600000u
 
 _Static_assert(PEERS_MESSAGE_BYTES_MAX > MESSAGE_STATE_MAX + (1u << 20),
                "a snapshot is one message");
@@ -66,7 +65,7 @@ static void apply(void *context, uint64_t index, struct span command)
         cluster_fail(cluster, ERROR_UNSUPPORTED, machines_fault(cluster->machines));
     comparison_note_command(cluster, previous_ms);
     if (machines_now_ms(cluster->machines) < origin.ms) // the command set the clock back
-        cluster->epoch_ms = cluster->rewinds_until_ms = 0;
+        cluster->clocks.base_ms = cluster->clocks.rewinds_until_ms = 0;
     if (answer)
         asks_settle(cluster, &origin, answer);
     json_decref(answer);
@@ -96,7 +95,7 @@ void cluster_fail(struct cluster *cluster, enum error error, const char *why)
 static void restore(void *context, uint64_t index, struct span state)
 {
     struct cluster *cluster = context;
-    cluster->epoch_ms = 0; // the snapshot's clock may have been set back
+    cluster->clocks.base_ms = 0; // the snapshot's clock may have been set back
     if (machines_load(cluster->machines, state) != ERROR_NONE) {
         cluster_fail(cluster, ERROR_INVALID,
                      "cannot load the cluster's snapshot: run the same version of "
@@ -341,7 +340,7 @@ static enum error identify(struct cluster *cluster, const struct cluster_options
                            bool *founds, char *why)
 {
     struct identity_paths paths = identity_paths(options->folder);
-    bool anew, belongs = access(paths.authority, F_OK) == 0;
+    bool belongs = access(paths.authority, F_OK) == 0;
     if (belongs &&
         !journal_files_exist(options->folder)) // it could vote twice, or split the cluster
         return error_explain(why, ERRBUF_SIZE, ERROR_INVALID,
@@ -368,9 +367,13 @@ static enum error identify(struct cluster *cluster, const struct cluster_options
     *founds = access(paths.token, F_OK) != 0;
     if (error)
         return error;
-    error = identity_sign(options->folder, options->name, clock_realtime_ns(), &anew, why);
-    // A full disk prevents a renewal, which renew_certificate() logs and retries.
-    return error == ERROR_SYSTEM && access(paths.member, R_OK) == 0 ? ERROR_NONE : error;
+    error = identity_sign(options->folder, options->name, why);
+    if (error != ERROR_SYSTEM || access(paths.member, R_OK) != 0)
+        return error;
+    log_warning("peer certificate not renewed; nodes up to 0.5.0 reject it once it expires",
+                LOG_STRING("why", why),
+                LOG_STRING("remedy", "correct that, and restart this node"));
+    return ERROR_NONE;
 }
 
 enum error cluster_open(const struct cluster_options *options, const struct cluster_user *user,
@@ -435,23 +438,6 @@ void cluster_close(struct cluster *cluster)
     free(cluster);
 }
 
-// A member may run for longer than its certificate lasts. Connections that stand need no new one.
-static void renew_certificate(struct cluster *cluster)
-{
-    char why[ERRBUF_SIZE];
-    bool anew;
-    if (cluster->now_ms < cluster->renews_ms)
-        return;
-    cluster->renews_ms = cluster->now_ms + RENEW_MS;
-    enum error error =
-        identity_sign(cluster->folder, cluster->self.name, clock_realtime_ns(), &anew, why);
-    if (!error && anew)
-        error = peers_renew(cluster->peers, why);
-    if (error)
-        log_warning("peer certificate not renewed; other nodes reject this one once it expires",
-                    LOG_STRING("why", why));
-}
-
 static void caught_up(void *context, const json_t *answer)
 {
     struct cluster *cluster = context;
@@ -500,7 +486,6 @@ static void wait_for_space(struct cluster *cluster)
 void cluster_turn(struct cluster *cluster)
 {
     cluster->now_ms = clock_monotonic_ns() / NANOSECONDS_PER_MILLISECOND;
-    renew_certificate(cluster);
     quorum_turn(cluster);
     if (cluster_lacks_space(cluster)) {
         wait_for_space(cluster);
