@@ -357,6 +357,14 @@ groups:
         annotations:
           summary: "The state of node {{ $labels.node }} differs from that of other nodes."
           description: Remove the node from the cluster, and join it again with --force.
+      - alert: WeirNodeClockWrong
+        expr: |
+          max by (job, node) (weir_cluster_node_state{state="wrong-clock"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of node {{ $labels.node }} is not set, or differs from the cluster's."
+          description: Run `weirctl cluster`, and check NTP.
       - alert: WeirClusterDiskFull
         expr: weir_cluster_disk_full > 0
         for: 1m

@@ -68,6 +68,7 @@ gate = {
   'control/cluster': [20, 'controlplane/cluster controlplane/coordination controlplane/cli/commands/cluster'],
   'control/cluster_pages': [20, 'controlplane/cli docs/topics/monitoring.md docs/topics/draining.md docs/topics/controlplane.md docs/reference/api.md'],
   'control/control': [20, 'controlplane/daemon controlplane/metrics controlplane/api configs/weir-controlplane.service.in'],
+  'control/clocks': [20, 'controlplane/cluster dataplane/log dataplane/stream/filter/waiting_room tests/smoke/shift_clock.c'],
   'control/doctor': [20, 'controlplane/doctor'],
   'control/nodes': [20, 'controlplane/commit controlplane/health controlplane/daemon/node'],
   'control/updates': [20, 'controlplane/daemon/node controlplane/daemon/api controlplane/commit'],
@@ -182,6 +183,9 @@ if not sanitized
   count_copies = shared_module('count_copies', 'count_copies.c', override_options: ['b_lto=false'])
 endif
 
+shift_clock = shared_module('shift_clock', 'shift_clock.c',
+  override_options: ['b_lto=false', 'b_sanitize=none'])
+
 # Valgrind cannot run AVX-512, which a native build may use.
 shared_writes = []
 valgrind_dep = dependency('valgrind', required: false, include_type: 'system')
@@ -199,8 +203,10 @@ endif
 # meson rebuilds only what a test depends on. Every test depends on the daemons and on weirctl.
 programs = [weir_dataplane, weir_controlplane, weirctl]
 other_programs = {
+  'clocks': shift_clock,
   'end_to_end': pktgen,
   'exercises': [pktgen, macro_programs],
+  'incidents': shift_clock,
   'large_responses': count_copies,
   'log_copies': count_copies,
   'macro': macro_programs,

@@ -271,8 +271,8 @@ unit_tests = [
     'deps': [lossy_disk_dep], 'rigs': ['controlplane/cluster/keeper.c'],
     # Each journal reserves more memory than it uses: filling it would keep members waiting.
     'env': {'MALLOC_PERTURB_': '0'},
-    'shared': ['identity', 'inbox', 'journal', 'journal_crash', 'journal_files', 'machines',
-      'member', 'message', 'peers', 'replica']},
+    'shared': ['clock_vote', 'identity', 'inbox', 'journal', 'journal_crash', 'journal_files',
+      'machines', 'member', 'message', 'peers', 'replica']},
   {'dir': 'controlplane/commit', 'prefix': 'commit_', 'deps': [commit_dep],
     'shared': ['commit', 'history', 'judge', 'manifest', 'next', 'protections']},
   {'dir': 'controlplane/coordination', 'prefix': 'coordination_',

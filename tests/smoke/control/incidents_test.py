@@ -10,6 +10,7 @@ import time
 
 import harness
 from certificates import backdate
+from clocks import UNSET, Clock
 from cluster import Cluster, in_namespace
 from incidents import BAD, GOOD, NOBODY, Scene
 from lab import wait_until
@@ -271,6 +272,13 @@ class Incidents(harness.LabTest):
         scene.plane = Plane(scene.here, harness.BUILD, {})
         scene.control, scene.before = cluster.members[0], {}
         cluster.members[1].kill()
+
+    @incident("WeirNodeClockWrong", r"node \S+: its clock is not set")
+    def test_a_node_boots_in_1970(scene):
+        scene.start()
+        scene.control.process.stop()
+        scene.control.command[:0] = Clock(scene.lab.path("clock"), UNSET).under
+        scene.control.start(scene.here)
 
     @incident("WeirLinkDown", r"\nfront .*down")
     def test_a_cable_is_pulled(scene):
