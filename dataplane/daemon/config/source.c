@@ -228,11 +228,9 @@ void source_turn(const struct daemon *daemon, uint64_t now_ns)
 
 void source_stop(void)
 {
-    struct timespec ends;
-    clock_gettime(CLOCK_MONOTONIC, &ends);
-    ends.tv_sec += COMPARISON_S;
+    const struct timespec ends = {.tv_sec = time(NULL) + COMPARISON_S};
     if (source_is_comparing())
-        pthread_clockjoin_np(comparison.thread, NULL, CLOCK_MONOTONIC, &ends);
+        pthread_timedjoin_np(comparison.thread, NULL, &ends);
 }
 
 void daemon_tell_source(void *context, const json_t *arguments, struct ipc_reply *reply)
