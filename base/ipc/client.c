@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/ipc/handover.h"
 #include "base/ipc/ipc_priv.h"
 #include "base/os/clock.h"
 #include "base/os/monitor_client.h"
@@ -81,6 +82,14 @@ fail_close:
 fail_free:
     free(opened);
     return error;
+}
+
+struct ipc_client *ipc_client_adopt(int fd)
+{
+    struct ipc_client *client = malloc(sizeof(*client));
+    if (client)
+        *client = (struct ipc_client){.fd = fd, .reply_fd = -1};
+    return client;
 }
 
 // Forgets the exchange under way.

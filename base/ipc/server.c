@@ -82,7 +82,8 @@ static enum error ipc_server_start(const struct ipc_listener *listener,
     int epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     enum error error = ERROR_NONE;
     struct ipc_server *opened = NULL;
-    if (epoll_fd < 0 || epoll_ctl(epoll_fd, EPOLL_CTL_ADD, listener->fd, &event) != 0)
+    if (epoll_fd < 0 ||
+        (listener->fd >= 0 && epoll_ctl(epoll_fd, EPOLL_CTL_ADD, listener->fd, &event) != 0))
         error = error_explain(why, why_size, ERROR_SYSTEM, "cannot listen on %s: %s", path,
                               strerror(errno));
     else if (!(opened = ipc_server_new(methods, context)))
@@ -411,6 +412,11 @@ static void ipc_server_accept(struct ipc_server *server, uint64_t now_ns)
     int fd = acceptor_take(&server->acceptor, ACCEPT_POSSIBLE, now_ns);
     if (fd < 0)
         return;
+    ipc_server_adopt(server, fd, now_ns);
+}
+
+void ipc_server_adopt(struct ipc_server *server, int fd, uint64_t now_ns)
+{
     uint32_t place = ipc_server_place(server, now_ns);
     if (place == IPC_CLIENTS_MAX) {
         ipc_server_refuse(server, fd);
