@@ -87,7 +87,10 @@ static void set_deduction(struct supervisor *supervisor, long wanted)
     char text[16];
     int deduction = (int)MIN(MAX(wanted, -VRRP_PRIORITY), VRRP_LEAVE);
     (void)snprintf(text, sizeof(text), "%d\n", -deduction);
-    if (deduction != supervisor->deduction && write_file(VRRP_PRIORITY_FILE, text))
+    // A drain and an upgrade must also work on a full disk.
+    if (deduction != supervisor->deduction &&
+        (write_file(VRRP_PRIORITY_FILE, text) ||
+         file_overwrite(VRRP_PRIORITY_FILE, span_of_string(text))))
         supervisor->deduction = deduction;
 }
 

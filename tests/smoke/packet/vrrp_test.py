@@ -297,6 +297,12 @@ class Listeners(harness.LabTest):
                        10, "keepalived to end with the data plane")
             self.assertFalse(set(self.floating) & addresses(plane.namespace))
 
+    def test_a_drain_needs_no_new_file(self):
+        self.start(4)
+        os.mkdir(self.active.socket + ".vrrp/new")
+        self.active.ctl("node", "drain")
+        self.expect_service(self.standby)
+
     def test_ipv6_and_crash_of_keepalived(self):
         self.start(6)
         for pid in processes(self.active, "keepalived"):
