@@ -167,7 +167,7 @@ static double measure(uint32_t threads)
     char errbuf[ERRBUF_SIZE];
     use_cpus(0, threads); // for the log's thread
     CHECK(!access_log_create(THREADS, &counts, &access_log));
-    CHECK(!access_file_open(&config->stream.access_log, NULL, &file, errbuf));
+    CHECK(!access_file_open(&config->stream.access_log, NULL, -1, &file, errbuf));
     access_log_direct(access_log, file);
     for (uint32_t i = 0; i < threads; i++) {
         workers[i].index = i;

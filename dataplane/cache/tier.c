@@ -8,6 +8,10 @@
 
 #include "base/log.h"
 #include "base/os/clock.h"
+#include "base/os/file.h"
+#include "base/os/mapped_file.h"
+#include "base/os/stall.h"
+#include "base/os/state_store.h"
 #include "dataplane/cache/tier_priv.h"
 
 #define MIB          (UINT64_C(1) << 20)
@@ -58,18 +62,17 @@ static enum error open_device(struct cache_tier *tier, uint64_t size)
 // Returns NULL on failure. The file is allocated first, so that a store to it cannot raise SIGBUS.
 static void *map_shadow(const char *path)
 {
-    int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-    int failed = fd < 0 ? errno : posix_fallocate(fd, 0, CACHE_DISK_SHADOW_BYTES);
-    void *shadow =
-        failed ? MAP_FAILED
-               : mmap(NULL, CACHE_DISK_SHADOW_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-    if (shadow == MAP_FAILED)
-        log_warning("cache: a crash may undo the last invalidations on disk",
-                    LOG_STRING("path", path),
-                    LOG_STRING("error", strerror(failed ? failed : errno)));
-    if (fd >= 0)
-        close(fd);
-    return shadow == MAP_FAILED ? NULL : shadow;
+    int fd = state_store_descriptor(path);
+    if (fd < 0 || lseek(fd, 0, SEEK_END) < (off_t)CACHE_DISK_SHADOW_BYTES) {
+        fd_close(&fd);
+        fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+        int failed = fd < 0 ? errno : posix_fallocate(fd, 0, CACHE_DISK_SHADOW_BYTES);
+        if (failed)
+            fd_close(&fd);
+        errno = failed;
+    }
+    return mapped_file_map(path, fd, CACHE_DISK_SHADOW_BYTES,
+                           "cache: a crash may undo the last invalidations on disk");
 }
 
 void cache_tier_distrust(const char *removals_path)
@@ -308,9 +311,7 @@ static void wait_for(sem_t *semaphore)
 static void *run(void *argument)
 {
     struct cache_tier *tier = argument;
-    if (tier->options->removals_path)
-        tier->shadow = map_shadow(tier->options->removals_path);
-    bool opened = open_disk(tier, tier->options) == ERROR_NONE;
+    bool opened = open_disk(tier, &tier->options) == ERROR_NONE;
     if (!opened && tier->shadow)
         cache_disk_distrust(tier->shadow);
     sem_post(&tier->opened);
@@ -347,6 +348,30 @@ static void report(const struct cache_tier *tier, uint64_t memory, uint64_t bega
                     LOG_UINT("actual_bytes", MEMORY_MIN + CACHE_MEMORY_MIN));
 }
 
+static void free_tier(struct cache_tier *tier)
+{
+    if (tier->shadow)
+        munmap(tier->shadow, CACHE_DISK_SHADOW_BYTES);
+    free(tier->seen);
+    free(tier->path);
+    free(tier);
+}
+
+// Returns a tier without a disk in place of one whose thread hangs. That thread may still adopt the
+// shadow, so it gets other memory at the same address.
+static struct cache_tier *abandon(struct cache_tier *stalled)
+{
+    struct cache_tier *tier = aligned_alloc(CACHE_LINE, sizeof(*tier));
+    if (stalled->shadow)
+        (void)mmap(stalled->shadow, CACHE_DISK_SHADOW_BYTES, PROT_READ | PROT_WRITE,
+                   MAP_FIXED | MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    cache_tier_distrust(stalled->options.removals_path);
+    sem_post(&stalled->started); // without a store, it closes the disk
+    if (tier)
+        *tier = (struct cache_tier){.failure = "the disk does not respond", .stalled = stalled};
+    return tier;
+}
+
 enum error tier_open(struct cache_store_options *options, struct cache_tier **tier)
 {
     uint64_t began_ns = clock_monotonic_ns();
@@ -354,23 +379,27 @@ enum error tier_open(struct cache_store_options *options, struct cache_tier **ti
     if (!made)
         return ERROR_NO_MEMORY;
     *made = (struct cache_tier){
-        .path = strdup(options->disk_path), .options = options, .lock = PTHREAD_MUTEX_INITIALIZER};
+        .path = strdup(options->disk_path), .options = *options, .lock = PTHREAD_MUTEX_INITIALIZER};
     list_init(&made->syncs);
     list_init(&made->ticks);
     list_init(&made->slice_writers);
     sem_init(&made->opened, 0, 0);
     sem_init(&made->started, 0, 0);
+    if (options->removals_path)
+        made->shadow = map_shadow(options->removals_path);
     if (!made->path || pthread_create(&made->pthread, NULL, run, made) != 0) {
-        free(made->path);
-        free(made);
+        free_tier(made);
         return ERROR_NO_MEMORY;
     }
     pthread_setname_np(made->pthread, "weir-cache-disk");
-    wait_for(&made->opened);
+    if (!stall_await(&made->opened, made->pthread, NULL))
+        made = abandon(made);
+    if (!made)
+        return ERROR_NO_MEMORY;
     *tier = made;
     if (!made->disk) {
         log_error("cache: the disk tier is out of service, using memory only",
-                  LOG_STRING("path", made->path), LOG_STRING("reason", made->failure));
+                  LOG_STRING("path", options->disk_path), LOG_STRING("reason", made->failure));
         return ERROR_NONE;
     }
     report(made, options->memory, began_ns);
@@ -402,6 +431,12 @@ void tier_close(struct cache_tier *tier)
 {
     if (!tier)
         return;
+    if (tier->stalled) {
+        if (pthread_tryjoin_np(tier->stalled->pthread, NULL) == 0)
+            free_tier(tier->stalled);
+        free(tier);
+        return;
+    }
     // The lock keeps the thread from destroying its ring before it has been woken.
     CHECK(pthread_mutex_lock(&tier->lock) == 0);
     tier->stopping = true;
@@ -410,11 +445,7 @@ void tier_close(struct cache_tier *tier)
     CHECK(pthread_mutex_unlock(&tier->lock) == 0);
     sem_post(&tier->started);
     pthread_join(tier->pthread, NULL);
-    if (tier->shadow)
-        munmap(tier->shadow, CACHE_DISK_SHADOW_BYTES);
-    free(tier->seen);
-    free(tier->path);
-    free(tier);
+    free_tier(tier);
 }
 
 void cache_tier_release(struct cache_store *store)

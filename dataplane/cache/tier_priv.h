@@ -74,7 +74,8 @@ struct cache_tier {
     uint64_t queue_bytes_max, slices_max;
     pthread_t pthread;
     sem_t opened, started;
-    const struct cache_store_options *options; // until `opened`
+    struct cache_store_options options; // its texts are valid only in tier_open()
+    struct cache_tier *stalled;         // owned, or NULL: the tier that this one replaces
 
     // Fingerprints of recently stored objects, four to a word. Writers: all threads.
     _Atomic uint64_t *seen; // owned

@@ -75,7 +75,7 @@ struct daemon {
     struct daemon_flow_jobs flow_jobs;
     struct daemon_upgrade upgrade;
     struct daemon_log_handover log_handover;
-    struct retired *retired; // of retired_list.c; owned, NULL except in a successor
+    struct retired *retired; // of retired_list.c; owned
     int signal_fd;
     bool has_lost_monitor;
     bool has_failed_reload;         // and none has succeeded since

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "dataplane/daemon/services.h"
+#include "dataplane/daemon/upgrade/retired.h"
 #include "dataplane/stream/worker/services.h"
 
 #define RETIRE_POLL_MS 10
@@ -238,8 +239,7 @@ void services_drain(struct daemon *daemon)
         }
         daemon->announce.stopping = wait_once(daemon, now_ns);
     }
-    ipc_server_close(daemon->upgrade.server);
-    daemon->upgrade.server = NULL;
+    retired_stop(daemon);
 }
 
 // A stop would close a connection whose request is on its way. The time is short, because the old

@@ -7,6 +7,7 @@
 #include "base/containers/datagram_link.h"
 #include "base/log.h"
 #include "base/os/notify.h"
+#include "base/os/state_store.h"
 #include "base/transport/tls_worker.h"
 #include "dataplane/cache/tier.h"
 #include "dataplane/daemon/config/files.h"
@@ -16,12 +17,19 @@
 #include "dataplane/daemon/upgrade/retired.h"
 #include "dataplane/stream/cache/cache.h"
 
+static enum error explain_store(int error, char *errbuf)
+{
+    return error ? error_explain(errbuf, ERRBUF_SIZE, ERROR_SYSTEM,
+                                 "cannot start the writer of the state files: %s", strerror(error))
+                 : ERROR_NONE;
+}
+
 static enum error start_host(struct daemon *daemon, const struct takeover *takeover, char *errbuf)
 {
     daemon->file_stamps = daemon_files_stamp(daemon->config);
     arp_configure_kernel(daemon->config);
     tls_workers_prepare(streams_choose_cores(daemon->config).count);
-    return ERROR_NONE;
+    return explain_store(state_store_open(), errbuf);
 }
 
 static enum error start_bgp(struct daemon *daemon, const struct takeover *takeover, char *errbuf)
@@ -79,11 +87,6 @@ static int save_health(struct daemon *daemon, struct upgrade_state *state)
 {
     daemon_health_save(daemon);
     return 0;
-}
-
-static void retire_health(struct daemon *daemon)
-{
-    daemon->health.unsaved = false; // the file is the successor's
 }
 
 static enum error start_drains(struct daemon *daemon, const struct takeover *takeover, char *errbuf)
@@ -236,7 +239,7 @@ static void cancel_streams(struct daemon *daemon, struct service_change *change)
 
 static int save_streams(struct daemon *daemon, struct upgrade_state *state)
 {
-    state->streams.spill_fd = state->streams.purges_fd = -1;
+    state->streams.spill_fd = state->streams.purges_fd = state->streams.access_log_fd = -1;
     tls_tickets_export(&state->tickets);
     if (!daemon->streams)
         return 0;
@@ -257,7 +260,13 @@ static enum error release_cache_disk(struct daemon *daemon, char *errbuf)
 
 static enum error poll_cache_disk(struct daemon *daemon, uint64_t waited_ns, char *errbuf)
 {
-    return cache_tier_poll_release(streams_cache(daemon->streams), waited_ns, errbuf);
+    enum error error = cache_tier_poll_release(streams_cache(daemon->streams), waited_ns, errbuf);
+    if (!error || error == ERROR_EMPTY)
+        return error;
+    log_error("cache: the upgrade continues without the objects on disk",
+              LOG_STRING("why", errbuf));
+    cache_tier_write_off(streams_cache(daemon->streams));
+    return ERROR_NONE;
 }
 
 static void resume_streams(struct daemon *daemon)
@@ -322,12 +331,42 @@ static enum error commit_sync(struct daemon *daemon, struct service_change *chan
     return ERROR_NONE;
 }
 
+static enum error start_store(struct daemon *daemon, const struct takeover *takeover, char *errbuf)
+{
+    int error = state_store_start();
+    state_store_set_writable(!error && !takeover);
+    state_store_flush(NULL);
+    return explain_store(error, errbuf);
+}
+
+// upgrade_spawn() passes the contents on, but releases up to 0.5.0 read only the files.
+static int save_store(struct daemon *daemon, struct upgrade_state *state)
+{
+    daemon->upgrade.is_durable = state_store_flush(NULL);
+    return 0;
+}
+
+static void retire_store(struct daemon *daemon)
+{
+    state_store_set_writable(false);
+}
+
+static void complete_store(struct daemon *daemon, const struct takeover *takeover)
+{
+    state_store_set_writable(true);
+}
+
+static void withdraw_store(struct daemon *daemon)
+{
+    state_store_close();
+}
+
 static const struct service host_service = {.handover = HANDOVER_NOTHING, .start = start_host};
 static const struct service retired_service = {.handover = HANDOVER_SAVED,
                                                .start = retired_start,
                                                .turn = retired_turn,
                                                .save = retired_save,
-                                               .retire = retired_listen,
+                                               .turns_while_retired = true,
                                                .stop = retired_stop};
 static const struct service bgp_service = {.handover = HANDOVER_SAVED,
                                            .start = start_bgp,
@@ -357,7 +396,6 @@ static const struct service health_service = {.handover = HANDOVER_FILES | HANDO
                                               .start = start_health,
                                               .turn = daemon_health_turn,
                                               .save = save_health,
-                                              .retire = retire_health,
                                               .withdraw = daemon_health_save,
                                               .stop = daemon_health_stop};
 static const struct service drains_service = {
@@ -405,15 +443,21 @@ static const struct service renames_service = {.handover = HANDOVER_NOTHING,
                                                .prepare = renames_prepare,
                                                .commit = renames_commit,
                                                .cancel = renames_cancel};
+static const struct service store_service = {.handover = HANDOVER_SAVED,
+                                             .start = start_store,
+                                             .save = save_store,
+                                             .retire = retire_store,
+                                             .complete = complete_store,
+                                             .withdraw = withdraw_store};
 
 // BGP and VRRP fork processes that stay root. The access log may go to the log, so the stream plane
 // starts after it. An upgrade takes the ports last, because that pauses the traffic. Renames
-// are committed after both planes have applied them.
+// are committed after both planes have applied them. The store follows all that write to it.
 const struct service *const daemon_services[] = {
     &host_service,    &retired_service, &bgp_service,    &vrrp_service,     &privileges_service,
     &bans_service,    &health_service,  &drains_service, &failover_service, &acme_service,
     &packets_service, &log_service,     &flows_service,  &streams_service,  &ports_service,
-    &sync_service,    &renames_service,
+    &sync_service,    &renames_service, &store_service,
 };
 
 const size_t daemon_service_count = COUNT_OF(daemon_services);

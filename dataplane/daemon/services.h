@@ -20,7 +20,7 @@ struct service_change {
 // How a service's state reaches the next process. Every service must choose.
 enum service_handover {
     HANDOVER_NOTHING = 1, // the next process builds it again
-    HANDOVER_FILES = 2,   // in `state_files`
+    HANDOVER_FILES = 2,   // in `state_files`; an upgrade gets them from base/os/state_store.h
     HANDOVER_SAVED = 4,   // by `save`
 };
 

@@ -23,6 +23,10 @@ enum error log_worker_create(const struct config *config, int fd, struct log_wor
 enum error log_worker_open(const struct config *config, int fd, struct log_worker **worker,
                            char *why);
 enum error log_worker_poll_open(struct log_worker *worker, char *why);
+// Waits between those steps. Returns false if the disk has stalled, or another process keeps the
+// log. The open then continues, and waits for that process until it is cancelled.
+bool log_worker_await_open(struct log_worker *worker);
+void log_worker_cancel_open(struct log_worker *worker);
 
 // Returns the listening socket, which is borrowed.
 int log_worker_socket(const struct log_worker *worker);

@@ -97,6 +97,15 @@ void scope_print_applied(const json_t *answer)
         puts(" on this node");
 }
 
+void scope_warn_unless_durable(const json_t *reply)
+{
+    fflush(stdout);
+    if (json_is_false(json_object_get(reply, "durable")))
+        fputs("warning: this was not stored, so a restart will not keep it\n"
+              "  the data plane keeps trying; weirctl show status has the cause\n",
+              stderr);
+}
+
 // Takes `arguments`. The request is sent once, because a repetition would end newer connections.
 static enum cli_exit call_end(const struct options *options, const char *method, json_t *arguments,
                               json_t **reply)

@@ -21,3 +21,6 @@ enum cli_exit scope_end(const struct options *options, const char *method, json_
 void scope_print_applied(const json_t *answer);
 // Prints the nodes that have yet to apply the change to standard error, and returns their number.
 size_t scope_print_pending(const json_t *answer);
+
+// Warns on standard error if a data plane could not write the change to its state file.
+void scope_warn_unless_durable(const json_t *reply);

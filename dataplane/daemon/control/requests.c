@@ -44,8 +44,8 @@ static bool has_log(const struct daemon *daemon, struct ipc_reply *reply)
     if (!daemon->log && !may_change(daemon, reply))
         return false;
     if (!daemon->log && daemon->config->log.path)
-        ipc_reply_error(reply, "no-log", "see the messages of weir-dataplane",
-                        "the log is not running: it could not be opened after a failed upgrade");
+        ipc_reply_error(reply, "no-log", "see weirctl show status",
+                        "the log is not running: it could not be opened after an upgrade");
     else if (!daemon->log)
         ipc_reply_error(reply, "no-log", "docs/topics/storage_log.md has an example",
                         "the log is not running: the configuration has no `log`");

@@ -1,16 +1,76 @@
 #include "dataplane/daemon/log/log_service.h"
 
+#include <errno.h>
 #include <fcntl.h>
 
 #include "base/ipc/handover.h"
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "base/os/file.h"
+#include "base/os/monitor_client.h"
 #include "dataplane/daemon/services.h"
+#include "dataplane/log/log_counters.h"
 #include "storage/transfer/transfer.h"
 
 // The kernel releases the log's lock only after the last I/O of a killed process has ended.
 #define LOCK_WAIT_NS (5 * NANOSECONDS_PER_SECOND)
+// A healthy log closes in half of this time, which it gives to its clients and forwarders.
+#define CLOSE_WAIT_NS (15 * NANOSECONDS_PER_SECOND)
+
+static void report_failure(struct daemon *daemon, const char *why)
+{
+    (void)snprintf(daemon->log_handover.failure, ERRBUF_SIZE, "%s", why);
+    log_error("cannot open the log again after an upgrade", LOG_STRING("why", why),
+              LOG_STRING("remedy", "remove the cause, then upgrade or restart"));
+}
+
+// Returns true if the predecessor could not use the log again either.
+static bool has_disk_failed(const struct upgrade_state *state, const char *path, enum error error)
+{
+    if (state->has_log_failed || error == ERROR_DEVICE)
+        return true;
+    int fd = privileged_open(path, O_RDWR | O_CLOEXEC), cause = fd < 0 ? errno : 0;
+    fd_close(&fd);
+    return cause == EROFS || cause == EIO || cause == ENXIO || (cause == ENOENT && state->log_path);
+}
+
+// A failed disk does not stop the upgrade, unless the new configuration has chosen it.
+static enum error take_log_over(struct daemon *daemon, const struct takeover *takeover,
+                                char *errbuf)
+{
+    const struct upgrade_state *state = &takeover->state;
+    const char *path = daemon->config->log.path;
+    struct log_worker *worker = NULL;
+    enum error error = takeover_log(takeover, errbuf);
+    if (!error)
+        error = log_worker_open(daemon->config, state->log_fd, &worker, errbuf);
+    if (error)
+        return error;
+    const bool is_pending = !log_worker_await_open(worker);
+    error = is_pending
+                ? error_explain(errbuf, ERRBUF_SIZE, ERROR_TIMEOUT,
+                                "log: %s does not respond, or is in use by another process", path)
+                : log_worker_poll_open(worker, errbuf);
+    if (!error) {
+        daemon->log = worker;
+        return ERROR_NONE;
+    }
+    const bool is_same = state->log_path ? strcmp(state->log_path, path) == 0 : state->log_fd >= 0;
+    if (is_same && is_pending) {
+        daemon->log_handover = (struct daemon_log_handover){
+            .phase = LOG_HANDOVER_OPENING,
+            .worker = worker,
+            .socket_fd = fcntl(log_worker_socket(worker), F_DUPFD_CLOEXEC, 0),
+            .is_wanted = true,
+            .config_version = daemon_config_version(daemon)};
+    } else {
+        log_worker_destroy(worker);
+        if (!is_same || !has_disk_failed(state, path, error))
+            return error;
+    }
+    report_failure(daemon, errbuf);
+    return ERROR_NONE;
+}
 
 static enum error start_log(struct daemon *daemon, const struct takeover *takeover, char *errbuf)
 {
@@ -21,7 +81,7 @@ static enum error start_log(struct daemon *daemon, const struct takeover *takeov
         error = streams_rehearse_start(config, errbuf);
     if (error || !config->log.path)
         return error;
-    return takeover ? takeover_log(takeover, daemon, errbuf)
+    return takeover ? take_log_over(daemon, takeover, errbuf)
                     : log_worker_create(config, -1, &daemon->log, errbuf);
 }
 
@@ -61,6 +121,10 @@ static int save_log(struct daemon *daemon, struct upgrade_state *state)
         state->log_fd = handover->socket_fd;
     else
         state->log_fd = daemon->log ? log_worker_socket(daemon->log) : -1;
+    const char *path = daemon->config->log.path;
+    state->log_path = path ? strdup(path) : NULL;
+    state->has_log_failed =
+        !daemon->log || stats_reader_sum(log_worker_stats(daemon->log), LOG_FAILED, 0) > 0;
     return 0;
 }
 
@@ -68,6 +132,8 @@ static enum error release_log(struct daemon *daemon, char *errbuf)
 {
     struct daemon_log_handover *handover = &daemon->log_handover;
     handover->is_wanted = false;
+    if (handover->worker)
+        log_worker_cancel_open(handover->worker);
     if (!daemon->log)
         return ERROR_NONE;
     enum error error = daemon->streams ? streams_detach_log(daemon->streams, errbuf) : ERROR_NONE;
@@ -83,7 +149,8 @@ static enum error release_log(struct daemon *daemon, char *errbuf)
 
 static enum error poll_log_release(struct daemon *daemon, uint64_t waited_ns, char *errbuf)
 {
-    return daemon->log_handover.worker ? ERROR_EMPTY : ERROR_NONE;
+    // The log's lock keeps the successor out for as long as a stalled disk delays the close.
+    return daemon->log_handover.worker && waited_ns < CLOSE_WAIT_NS ? ERROR_EMPTY : ERROR_NONE;
 }
 
 static void attach_streams(struct daemon *daemon)
@@ -113,12 +180,6 @@ static void end_handover(struct daemon *daemon)
     ipc_server_close_idle(daemon->server);
 }
 
-static void report_failure(const char *why)
-{
-    log_error("cannot open the log again after a failed upgrade", LOG_STRING("why", why),
-              LOG_STRING("remedy", "remove the cause, then upgrade or restart"));
-}
-
 static void begin_opening(struct daemon *daemon)
 {
     struct daemon_log_handover *handover = &daemon->log_handover;
@@ -127,7 +188,7 @@ static void begin_opening(struct daemon *daemon)
     if (handover->retry_until_ns == 0) {
         end_handover(daemon);
     } else if (log_worker_open(daemon->config, handover->socket_fd, &handover->worker, errbuf)) {
-        report_failure(errbuf);
+        report_failure(daemon, errbuf);
         end_handover(daemon);
     } else {
         handover->phase = LOG_HANDOVER_OPENING;
@@ -152,7 +213,7 @@ static void poll_opening(struct daemon *daemon, uint64_t now_ns)
     if (error == ERROR_EMPTY)
         return;
     if (error && (error != ERROR_EXISTS || now_ns >= handover->retry_until_ns)) {
-        report_failure(errbuf);
+        report_failure(daemon, errbuf);
         handover->retry_until_ns = 0;
     }
     if (error || !handover->is_wanted) {

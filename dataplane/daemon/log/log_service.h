@@ -5,6 +5,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/error.h"
+
 // `daemon.log` is NULL while the log changes hands, so no request and no reload can reach it.
 struct daemon_log_handover {
     enum {
@@ -15,9 +17,10 @@ struct daemon_log_handover {
     } phase;
     struct log_worker *worker; // owned
     int socket_fd;             // owned, except in LOG_HANDOVER_NONE; clients wait in its queue
-    bool is_wanted;            // the upgrade has failed
+    bool is_wanted;            // this process must open it
     uint64_t retry_until_ns;   // for the lock of the failed process; 0: no further attempt
     uint64_t config_version;   // with which `worker` was started
+    error_buffer failure;      // why it could not be opened, or empty
 };
 
 struct service;

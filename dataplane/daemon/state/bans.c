@@ -1,18 +1,15 @@
 #include "dataplane/daemon/state/bans.h"
 
-#include <errno.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "base/ipc/ban_request.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "base/os/file.h"
+#include "base/os/state_store.h"
 #include "dataplane/daemon/control/show_priv.h"
 #include "dataplane/daemon/state/state_file.h"
 
-#define FILE_MODE 0640
-#define FULL      "this node has 10000 manual bans, which is the limit"
+#define FULL "this node has 10000 manual bans, which is the limit"
 
 // Returns a ban as the arguments of a request, with the time that is left.
 static json_t *ban_object(const struct ban *ban, uint64_t now_ns)
@@ -38,7 +35,7 @@ static enum ban_result add(struct daemon *daemon, const struct ban_request *requ
 }
 
 // Writes {"time_ms", "cluster_version", "member", "bans"}. Durations count from `time_ms`.
-static void store(const struct daemon *daemon)
+static bool store(const struct daemon *daemon)
 {
     char path[PATH_MAX];
     daemon_state_path(daemon, ".bans", path);
@@ -55,17 +52,10 @@ static void store(const struct daemon *daemon)
     }
     free(bans);
     bool is_empty = json_array_size(rows) == 0 && daemon->bans.cluster_version == 0;
-    json_t *whole = json_pack("{s:I, s:I, s:I, s:o}", "time_ms", (json_int_t)clock_realtime_ms(),
-                              "cluster_version", daemon->bans.cluster_version, "member",
-                              daemon->bans.member, "bans", rows);
-    char *text = json_dumps(whole, JSON_COMPACT);
-    bool is_stored = is_empty ? unlink(path) == 0 || errno == ENOENT
-                              : text && file_replace(path, span_of_string(text), FILE_MODE);
-    if (!is_stored)
-        log_warning("bans not stored; a restart will not keep them", LOG_STRING("path", path),
-                    LOG_STRING("why", strerror(errno)));
-    free(text);
-    json_decref(whole);
+    json_auto_t *whole = json_pack(
+        "{s:I, s:I, s:I, s:o}", "time_ms", (json_int_t)clock_realtime_ms(), "cluster_version",
+        daemon->bans.cluster_version, "member", daemon->bans.member, "bans", rows);
+    return state_file_store(path, is_empty ? NULL : whole);
 }
 
 static void restore(struct daemon *daemon)
@@ -211,10 +201,10 @@ void daemon_ban_add(void *context, const json_t *arguments, struct ipc_reply *re
         ipc_reply_error(reply, "full", "put large sets of addresses into `bans.block-lists`", FULL);
         return;
     }
-    store(daemon);
     log_info("banned", LOG_STRING("prefix", request.text),
              LOG_UINT("duration-ms", request.duration_ms), LOG_STRING("reason", request.reason));
-    reply->result = json_pack("{s:s, s:b}", "prefix", request.text, "changed", result == BAN_ADDED);
+    reply->result = json_pack("{s:s, s:b, s:b}", "prefix", request.text, "changed",
+                              result == BAN_ADDED, "durable", store(daemon));
 }
 
 void daemon_ban_remove(void *context, const json_t *arguments, struct ipc_reply *reply)
@@ -224,11 +214,12 @@ void daemon_ban_remove(void *context, const json_t *arguments, struct ipc_reply 
     if (!ban_request_read(arguments, &request, reply))
         return;
     bool changed = bans_remove(daemon->bans.table, &request.prefix);
-    if (changed) {
-        store(daemon);
+    if (changed)
         log_info("unbanned", LOG_STRING("prefix", request.text));
-    }
-    reply->result = json_pack("{s:s, s:b, s:o*}", "prefix", request.text, "changed", changed,
+    char path[PATH_MAX];
+    daemon_state_path(daemon, ".bans", path);
+    reply->result = json_pack("{s:s, s:b, s:b, s:o*}", "prefix", request.text, "changed", changed,
+                              "durable", changed ? store(daemon) : state_store_flush(path),
                               "covered_by", find_cover(daemon, &request.prefix));
 }
 

@@ -11,20 +11,16 @@
 // the control plane lists the move until the cluster has replaced that entry.
 #include "dataplane/daemon/state/drains.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/config/model/listeners.h"
 #include "base/ipc/json_get.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "base/os/file.h"
 #include "base/placement/moves.h"
 #include "dataplane/daemon/state/state_file.h"
 
-#define FILE_MODE      0640
 #define KEY_SIZE       512 // for two of the cluster's names
 #define CONFIGURED_OUT "the configuration keeps this server out of service by its `state`"
 
@@ -119,7 +115,7 @@ static json_t *need_record_of(const struct daemon *daemon, const json_t *names)
 }
 
 // Also drops the records that say nothing.
-static void store(struct daemon *daemon)
+static bool store(struct daemon *daemon)
 {
     char path[PATH_MAX];
     json_auto_t *array = json_array();
@@ -133,13 +129,7 @@ static void store(struct daemon *daemon)
     json_decref(daemon->drains);
     daemon->drains = kept;
     daemon_state_path(daemon, ".drains", path);
-    char *text = json_array_size(array) > 0 ? json_dumps(array, JSON_COMPACT) : NULL;
-    bool is_stored = text ? file_replace(path, span_of(text, strlen(text)), FILE_MODE)
-                          : unlink(path) == 0 || errno == ENOENT;
-    if (!is_stored)
-        log_warning("drains not stored; a restart will not keep them", LOG_STRING("path", path),
-                    LOG_STRING("why", strerror(errno)));
-    free(text);
+    return state_file_store(path, json_array_size(array) > 0 ? array : NULL);
 }
 
 void drains_reapply(struct daemon *daemon)
@@ -254,13 +244,13 @@ static void set_drained(struct daemon *daemon, const json_t *arguments, bool dra
     }
     json_object_update_new(need_record_of(daemon, arguments),
                            json_pack("{s:b, s:b}", "drained", drain, "local", true));
-    store(daemon);
+    const bool is_durable = store(daemon);
     if (!drain && is_configured_out(daemon->config, arguments)) {
         ipc_reply_error(reply, "refused", "set `state: active` there", CONFIGURED_OUT);
         return;
     }
-    reply->result = json_pack("{s:b, s:s}", "changed", effect.changed, "kind",
-                              effect.is_server ? "server" : "member");
+    reply->result = json_pack("{s:b, s:b, s:s}", "changed", effect.changed, "durable", is_durable,
+                              "kind", effect.is_server ? "server" : "member");
     if (placement_drain_breaks(daemon->config, get_text(arguments, "pool")))
         json_object_set_new(reply->result, "breaks_connections", json_true());
 }

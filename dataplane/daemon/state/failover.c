@@ -1,18 +1,12 @@
 // Keeps the current server of each pool and backend with `failback: off` across restarts and
 // upgrades. SOCKET.failover is a JSON object: {pool or backend: server}.
-#include <errno.h>
-#include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/ipc/json_get.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "base/os/file.h"
 #include "dataplane/daemon/daemon.h"
 #include "dataplane/daemon/state/state_file.h"
-
-#define FILE_MODE 0640
 
 struct health_name *failover_load(struct daemon *daemon, size_t *count)
 {
@@ -38,13 +32,7 @@ static void store(const struct daemon *daemon)
     char path[PATH_MAX];
     daemon_state_path(daemon, ".failover", path);
     const json_t *servers = daemon->failover.servers;
-    char *text = json_object_size(servers) > 0 ? json_dumps(servers, JSON_COMPACT) : NULL;
-    bool is_stored = text ? file_replace(path, span_of(text, strlen(text)), FILE_MODE)
-                          : unlink(path) == 0 || errno == ENOENT;
-    if (!is_stored)
-        log_warning("failover state not stored; a restart may fail back", LOG_STRING("path", path),
-                    LOG_STRING("why", strerror(errno)));
-    free(text);
+    state_file_store(path, json_object_size(servers) > 0 ? servers : NULL);
 }
 
 static void add_backends(const struct daemon *daemon, json_t *servers)

@@ -4,17 +4,14 @@
 // record per checked address. The file is overwritten in place and its size depends only on the
 // configuration, so a full disk does not stop updates. Records are independent of each other, so an
 // interrupted write leaves a usable file.
-#include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/config/edit/discover.h"
 #include "base/log.h"
 #include "base/os/clock.h"
-#include "base/os/file.h"
+#include "base/os/state_store.h"
 #include "dataplane/daemon/control/faults.h"
 
 // The control plane reports twice a second.
@@ -31,7 +28,7 @@ static const struct health_record header = {.key = 0x7765697268656c74, .value = 
 static void load(struct daemon_health *health)
 {
     size_t size = 0;
-    char *bytes = file_read_own(health->path, &size);
+    char *bytes = state_store_read(health->path, STATE_IN_PLACE, &size);
     if (!bytes || size < 2 * sizeof(header) || memcmp(bytes, &header, sizeof(header)) != 0) {
         free(bytes);
         return;
@@ -50,43 +47,19 @@ static size_t export_all(const struct daemon *daemon, struct health_record *reco
     return count;
 }
 
-// Returns 0 or an errno value.
-static int overwrite(const char *path, const void *bytes, size_t size)
-{
-    int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0640);
-    if (fd < 0)
-        return errno;
-    ssize_t written = write(fd, bytes, size);
-    int error = written < 0 ? errno : (size_t)written < size ? ENOSPC : 0;
-    // After a failure, too: what was not overwritten is out of date.
-    if (ftruncate(fd, MAX(0, written)) != 0 && !error)
-        error = errno;
-    close(fd);
-    return error;
-}
-
 static void save(struct daemon *daemon)
 {
-    static struct log_limit limit = LOG_LIMIT(1, 600ULL * NANOSECONDS_PER_SECOND);
-    const char *path = daemon->health.path;
-    size_t count = export_all(daemon, NULL);
-    daemon->health.unsaved = false;
-    if (count == 0) {
-        unlink(path);
-        return;
-    }
-    struct health_record *records = calloc(count + 1, sizeof(*records));
-    int error = ENOMEM;
+    size_t count = export_all(daemon, NULL), size = count > 0 ? (count + 1) * sizeof(header) : 0;
+    struct health_record *records = size > 0 ? calloc(1, size) : NULL;
+    if (size > 0 && !records)
+        return; // the next turn tries again
     if (records) {
         records[0] = header;
         export_all(daemon, records + 1);
-        error = overwrite(path, records, (count + 1) * sizeof(*records));
     }
+    state_store_write(daemon->health.path, STATE_IN_PLACE, span_of(records, size));
+    daemon->health.unsaved = false;
     free(records);
-    if (error)
-        log_limited(&limit, LOG_WARNING,
-                    "cannot save health check results: they will not survive a restart",
-                    LOG_STRING("path", path), LOG_STRING("why", strerror(error)));
 }
 
 void daemon_health_start(struct daemon *daemon)
@@ -153,7 +126,7 @@ static void drop_saved_results(struct daemon *daemon)
     } else if (is_unconfirmed) {
         log_info("discarding saved health check results: no control plane has connected");
         apply(daemon, &(struct health_report){.all = true, .is_assumed = true});
-        unlink(health->path);
+        state_store_write(health->path, STATE_IN_PLACE, span_of(NULL, 0));
     }
     free(health->context.saved);
     health->context.saved = NULL;

@@ -1,20 +1,17 @@
 // The drain of the whole node, which withdraws every address and ends keep-alive. It is stored as
 // {"drained", "version", "local"}. `version` is that of the last cluster command applied. A version
 // is applied once, so a later local command wins. `local` is true after such a command.
-#include <errno.h>
 #include <stdlib.h>
 
 #include "base/ipc/budgets.h"
 #include "base/log.h"
-#include "base/os/file.h"
 #include "dataplane/daemon/config/source.h"
 #include "dataplane/daemon/control/faults.h"
 #include "dataplane/daemon/control/show_priv.h"
 #include "dataplane/daemon/state/state_file.h"
 #include "dataplane/daemon/upgrade/retired.h"
 
-#define FILE_MODE 0640
-#define QUIET_NS  (2 * NANOSECONDS_PER_SECOND) // without new traffic, until the node is idle
+#define QUIET_NS (2 * NANOSECONDS_PER_SECOND) // without new traffic, until the node is idle
 
 // A node is often drained for a reboot, which empties the socket's directory. So the file is in
 // the unit's StateDirectory= if there is one. systemd separates several with colons.
@@ -50,7 +47,7 @@ void node_drain_load(struct daemon *daemon)
 // Returns true if the new state will survive a restart.
 static bool set_drained(struct daemon *daemon, bool drained)
 {
-    char path[PATH_MAX], text[96];
+    char path[PATH_MAX];
     if (daemon->announce.drained != drained)
         log_info(drained ? "node drained" : "node undrained");
     daemon->announce.drained = drained;
@@ -60,14 +57,10 @@ static bool set_drained(struct daemon *daemon, bool drained)
     if (daemon->announce.bgp)
         announce_update(daemon);
     path_of(daemon, path);
-    int size = snprintf(text, sizeof(text), "{\"drained\": %s, \"version\": %lld, \"local\": %s}\n",
-                        drained ? "true" : "false", (long long)daemon->announce.drain_version,
-                        daemon->announce.is_drain_local ? "true" : "false");
-    if (file_replace(path, span_of(text, (size_t)size), FILE_MODE))
-        return true;
-    log_warning("node drain not stored; a restart will not keep it", LOG_STRING("path", path),
-                LOG_STRING("why", strerror(errno)));
-    return false;
+    json_auto_t *record = json_pack("{s:b, s:I, s:b}", "drained", drained, "version",
+                                    (json_int_t)daemon->announce.drain_version, "local",
+                                    daemon->announce.is_drain_local);
+    return record && state_file_store(path, record);
 }
 
 static void handle_request(struct daemon *daemon, bool drain, struct ipc_reply *reply)

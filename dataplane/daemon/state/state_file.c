@@ -2,16 +2,27 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 
-#include "base/os/file.h"
+#include "base/os/state_store.h"
 
 bool state_file_load(const char *path, json_t **state)
 {
     size_t size;
-    char *text = file_read_own(path, &size);
+    char *text = state_store_read(path, STATE_PLAIN, &size);
     if (!text && errno == ENOENT)
         return false;
     *state = text ? json_loadb(text, size, 0, NULL) : NULL;
     free(text);
     return true;
+}
+
+bool state_file_store(const char *path, const json_t *state)
+{
+    char *text = state ? json_dumps(state, JSON_COMPACT) : NULL;
+    if (state && !text)
+        return false;
+    state_store_write(path, STATE_PLAIN, span_of(text, text ? strlen(text) : 0));
+    free(text);
+    return state_store_flush(path);
 }

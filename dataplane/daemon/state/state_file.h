@@ -1,4 +1,4 @@
-// The JSON files in which the data plane keeps drains and bans across restarts.
+// The JSON files of base/os/state_store.h, in which the data plane keeps drains and bans.
 #pragma once
 
 #include <jansson.h>
@@ -7,3 +7,5 @@
 // Returns false if the file does not exist. Otherwise the caller releases `*state`, which is NULL
 // if the file is unreadable or not JSON.
 bool state_file_load(const char *path, json_t **state);
+// NULL removes the file. Returns true if the change will survive a restart.
+bool state_file_store(const char *path, const json_t *state);

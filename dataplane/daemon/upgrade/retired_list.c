@@ -1,16 +1,20 @@
 // The list of old processes, and their connections in the status and the metrics.
+#include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/pidfd.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/ipc/handover.h"
 #include "base/ipc/json_get.h"
 #include "base/ipc/json_set.h"
 #include "base/memory.h"
 #include "base/os/clock.h"
 #include "base/os/file.h"
+#include "base/os/monitor_client.h"
 #include "base/stats/stats.h"
 #include "dataplane/daemon/upgrade/retired.h"
 
@@ -19,11 +23,12 @@
 
 struct retired {
     uint32_t count;
-    struct upgrade_old_process processes[UPGRADE_OLD_MAX]; // each owns its descriptor
+    struct upgrade_old_process processes[UPGRADE_OLD_MAX]; // each owns its descriptors
     struct pollfd exits[UPGRADE_OLD_MAX];                  // owned pidfds
     struct stats_reader *readers[UPGRADE_OLD_MAX];         // owned, or NULL
     uint64_t refreshed_ns;
     uint64_t in_gauges;
+    int inbox[2]; // this process's end of its own inbox, and the successors'; owned, or -1
 };
 
 static void add_process(struct retired *list, const struct upgrade_old_process *process)
@@ -34,6 +39,7 @@ static void add_process(struct retired *list, const struct upgrade_old_process *
     uint32_t i = list->count++;
     list->processes[i] = *process;
     list->processes[i].stats_fd = fcntl(process->stats_fd, F_DUPFD_CLOEXEC, 0);
+    list->processes[i].inbox_fd = fcntl(process->inbox_fd, F_DUPFD_CLOEXEC, 0);
     list->exits[i] = (struct pollfd){.fd = pidfd, .events = POLLIN};
     if (process->stats_fd < 0 || stats_reader_open(process->stats_fd, &list->readers[i]))
         list->readers[i] = NULL;
@@ -42,6 +48,7 @@ static void add_process(struct retired *list, const struct upgrade_old_process *
 static void remove_process(struct retired *list, uint32_t i)
 {
     fd_close(&list->processes[i].stats_fd);
+    fd_close(&list->processes[i].inbox_fd);
     fd_close(&list->exits[i].fd);
     stats_reader_close(list->readers[i]);
     uint32_t last = --list->count;
@@ -53,7 +60,7 @@ static void remove_process(struct retired *list, uint32_t i)
 // Releases up to 0.4.0 do not pass their statistics on, but they still serve the control socket.
 static void add_by_request(const struct daemon *daemon, pid_t pid)
 {
-    struct upgrade_old_process process = {.pid = pid, .stats_fd = -1};
+    struct upgrade_old_process process = {.pid = pid, .stats_fd = -1, .inbox_fd = -1};
     struct ipc_client *client = NULL;
     error_buffer errbuf;
     json_auto_t *arguments = json_pack("{s:s}", "plane", "stream");
@@ -71,10 +78,14 @@ static void add_by_request(const struct daemon *daemon, pid_t pid)
 
 enum error retired_start(struct daemon *daemon, const struct takeover *takeover, char *errbuf)
 {
+    daemon->retired = memory_need(sizeof(*daemon->retired));
+    *daemon->retired = (struct retired){.inbox = {-1, -1}};
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0,
+                   daemon->retired->inbox) != 0)
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_SYSTEM, "cannot create a socket: %s",
+                             strerror(errno));
     if (!takeover)
         return ERROR_NONE;
-    daemon->retired = memory_need(sizeof(*daemon->retired));
-    *daemon->retired = (struct retired){.count = 0};
     const struct upgrade_state *state = &takeover->state;
     for (uint32_t i = 0; i < state->old_count; i++)
         add_process(daemon->retired, &state->old[i]);
@@ -98,6 +109,11 @@ static void refresh(const struct daemon *daemon)
 
 void retired_turn(struct daemon *daemon, uint64_t now_ns)
 {
+    char byte;
+    int fd;
+    if (daemon->upgrade.server && monitor_receive(daemon->retired->inbox[0], &byte, 1, &fd) > 0 &&
+        fd >= 0)
+        ipc_server_adopt(daemon->upgrade.server, fd, now_ns);
     if (!daemon->retired || now_ns < daemon->retired->refreshed_ns + REFRESH_NS)
         return;
     daemon->retired->refreshed_ns = now_ns;
@@ -108,20 +124,38 @@ int retired_save(struct daemon *daemon, struct upgrade_state *state)
 {
     const struct retired *list = daemon->retired;
     refresh(daemon);
-    for (; list && state->old_count < list->count; state->old_count++)
+    for (; state->old_count < list->count; state->old_count++)
         state->old[state->old_count] = list->processes[state->old_count];
     if (daemon->streams && state->old_count < UPGRADE_OLD_MAX)
         state->old[state->old_count++] =
             (struct upgrade_old_process){.pid = getpid(),
                                          .stats_fd = streams_stats_fd(daemon->streams),
+                                         .inbox_fd = list->inbox[1],
                                          .version = WEIR_VERSION};
     return 0;
 }
 
+const struct upgrade_old_process *retired_process_at(const struct daemon *daemon, uint32_t index)
+{
+    const struct retired *list = daemon->retired;
+    return list && index < list->count ? &list->processes[index] : NULL;
+}
+
+void retired_clear(struct daemon *daemon)
+{
+    while (daemon->retired->count > 0)
+        remove_process(daemon->retired, 0);
+}
+
 void retired_stop(struct daemon *daemon)
 {
-    while (daemon->retired && daemon->retired->count > 0)
-        remove_process(daemon->retired, 0);
+    if (!daemon->retired)
+        return;
+    ipc_server_close(daemon->upgrade.server);
+    daemon->upgrade.server = NULL;
+    retired_clear(daemon);
+    fd_close(&daemon->retired->inbox[0]);
+    fd_close(&daemon->retired->inbox[1]);
     free(daemon->retired);
     daemon->retired = NULL;
 }

@@ -10,7 +10,6 @@
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/ipc/handover.h"
@@ -23,10 +22,6 @@
 #include "base/placement/upgrade.h"
 #include "dataplane/daemon/services.h"
 #include "dataplane/daemon/state/flow_state.h"
-
-// The kernel may release the log's lock a moment after the predecessor has closed the file.
-#define LOCK_TRIES    250
-#define LOCK_PAUSE_NS (20 * NANOSECONDS_PER_MILLISECOND)
 
 #define EXIT_WAIT_MS     60000 // for the kernel to free the memory and the devices of a process
 #define FAREWELL_WAIT_MS 1000
@@ -173,17 +168,9 @@ static enum error ask(const struct takeover *takeover, const char *message, char
     return error_explain(why, ERRBUF_SIZE, ERROR_CLOSED, "the old process has ended the upgrade");
 }
 
-enum error takeover_log(const struct takeover *takeover, struct daemon *daemon, char *why)
+enum error takeover_log(const struct takeover *takeover, char *why)
 {
-    enum error error = ask(takeover, "log", why);
-    if (error)
-        return error;
-    for (int i = 0;; i++) {
-        error = log_worker_create(daemon->config, takeover->state.log_fd, &daemon->log, why);
-        if (error != ERROR_EXISTS || i == LOCK_TRIES)
-            return error;
-        nanosleep(&(struct timespec){.tv_nsec = LOCK_PAUSE_NS}, NULL);
-    }
+    return ask(takeover, "log", why);
 }
 
 enum error takeover_cache_disk(const struct takeover *takeover, char *why)
@@ -263,14 +250,18 @@ void takeover_end(struct takeover *takeover, const char *why)
     if (takeover->report_fd < 0 && takeover_is_orphan(takeover))
         copy_report(state->stderr_fd);
     // `control_fd` belongs to the server.
-    int fds[] = {
-        state->flows_fd, takeover->report_fd,      state->channel_fd,  state->stderr_fd,
-        state->log_fd,   state->streams.spill_fd,  state->bgp.fd,      state->streams.purges_fd,
-        state->vrrp_fd,  takeover->predecessor_fd, takeover->waiter_fd};
+    int fds[] = {state->flows_fd,     takeover->report_fd,
+                 state->channel_fd,   state->stderr_fd,
+                 state->log_fd,       state->streams.spill_fd,
+                 state->bgp.fd,       state->streams.purges_fd,
+                 state->vrrp_fd,      takeover->predecessor_fd,
+                 takeover->waiter_fd, state->streams.access_log_fd};
     for (size_t i = 0; i < COUNT_OF(fds); i++)
         fd_close(&fds[i]);
-    for (uint32_t i = 0; i < state->old_count; i++)
+    for (uint32_t i = 0; i < state->old_count; i++) {
         fd_close(&state->old[i].stats_fd);
+        fd_close(&state->old[i].inbox_fd);
+    }
     for (uint32_t i = 0; i < state->streams.socket_count; i++)
         close(state->streams.sockets[i]);
     for (uint32_t i = 0; i < state->streams.udp_socket_count; i++)

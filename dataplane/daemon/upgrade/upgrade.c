@@ -18,6 +18,7 @@
 #include "base/os/notify.h"
 #include "base/placement/upgrade.h"
 #include "dataplane/daemon/services.h"
+#include "dataplane/daemon/upgrade/retired.h"
 
 #define TIMEOUT_DEFAULT_MS 60000
 // How long the reply to a failed upgrade waits for the log to open again.
@@ -113,9 +114,10 @@ static void reply_outcome(const struct daemon *daemon, struct ipc_reply *reply)
     const struct daemon_upgrade *upgrade = &daemon->upgrade;
     if (upgrade->phase == UPGRADE_DONE && !upgrade->is_rollback) {
         uint64_t drain_ms = daemon->config->stream.drain_timeout_ns / NANOSECONDS_PER_MILLISECOND;
-        reply->result = json_pack("{s:i, s:o, s:i, s:I}", "pid", (int)upgrade->successor, "version",
-                                  ipc_text(upgrade->version), "old_pid", (int)getpid(),
-                                  "drain_timeout_ms", (json_int_t)drain_ms);
+        reply->result =
+            json_pack("{s:i, s:o, s:i, s:I, s:b}", "pid", (int)upgrade->successor, "version",
+                      ipc_text(upgrade->version), "old_pid", (int)getpid(), "drain_timeout_ms",
+                      (json_int_t)drain_ms, "durable", upgrade->is_durable);
         return;
     }
     const char *remedy = "the old process keeps serving";
@@ -190,6 +192,7 @@ static void commit(struct daemon *daemon, uint64_t now_ns)
     log_info("upgraded; finishing the remaining connections", LOG_INT("pid", getpid()),
              LOG_INT("new-pid", upgrade->successor), LOG_STRING("new-version", upgrade->version));
     conclude(daemon, UPGRADE_DONE, now_ns);
+    retired_listen(daemon); // after the reply, because it creates a file
 }
 
 static void release_ports(struct daemon *daemon, uint64_t now_ns)

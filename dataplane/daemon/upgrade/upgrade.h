@@ -2,8 +2,8 @@
 // sockets, and retires once the successor serves. Main thread.
 //
 // The successor inherits descriptors across exec. $WEIR_UPGRADE is the number of one, a file in
-// memory with the JSON of upgrade_state.c, which names the others. Then the two exchange text
-// messages over a SOCK_SEQPACKET pair:
+// memory with the JSON of upgrade_state.c, which names the others and has the contents of the state
+// files. Then the two exchange text messages over a SOCK_SEQPACKET pair:
 //
 //   successor          predecessor
 //   "pid N VERSION" -> releases up to 0.4.0 name no version
@@ -43,6 +43,7 @@ struct daemon;
 struct upgrade_old_process {
     pid_t pid;
     int stats_fd; // of its stream plane, or -1
+    int inbox_fd; // takes connections for its requests (retired.h), or -1
     char version[UPGRADE_MESSAGE_SIZE];
 };
 
@@ -52,7 +53,9 @@ struct upgrade_state {
     int channel_fd;
     int stderr_fd; // the real one: the successor starts with a file that the predecessor reads
     int control_fd;
-    int log_fd; // the log's listening socket
+    int log_fd;     // the log's listening socket
+    char *log_path; // owned; NULL without a log, and up to release 0.5.0
+    bool has_log_failed;
     char socket_path[108];
     struct streams_handover streams;
     struct bgp_handover bgp;
@@ -83,6 +86,7 @@ struct daemon_upgrade {
     char **argv; // of this process; borrowed
     enum upgrade_phase phase;
     bool is_replying;     // the handler is being called with the outcome
+    bool is_durable;      // the state files were up to date when the successor started
     bool lost_cache_disk; // it was released, and the successor has failed
     // Without privileges, a process cannot open its ports again. If the successor fails after their
     // release, another one starts, with the running program and configuration.
@@ -121,7 +125,7 @@ void upgrade_stop(struct daemon *daemon);
 // Starts this program again with `state`, and with `report_fd` as standard error. Returns 0 or an
 // errno value.
 int upgrade_spawn(const struct launch *launch, const struct upgrade_state *state, int report_fd);
-// Reads and closes `fd`. Returns false if the state is not understood.
+// Reads and closes `fd`, and fills the state store. Returns false if the state is not understood.
 bool upgrade_state_read(int fd, struct upgrade_state *state);
 // Frees the lists and erases the keys. It closes nothing.
 void upgrade_state_fini(struct upgrade_state *state);
@@ -145,8 +149,8 @@ struct takeover *takeover_begin(void);
 bool takeover_is_orphan(const struct takeover *takeover);
 // Switches to the real standard error, and checks that the configuration can take over.
 enum error takeover_check(struct takeover *takeover, const struct daemon *daemon, char *why);
-// Makes the predecessor close the log, and opens it.
-enum error takeover_log(const struct takeover *takeover, struct daemon *daemon, char *why);
+// Makes the predecessor close the log.
+enum error takeover_log(const struct takeover *takeover, char *why);
 // Makes the predecessor release the cache's disk. Call it even if this process has none, because
 // both would write the file of removals.
 enum error takeover_cache_disk(const struct takeover *takeover, char *why);

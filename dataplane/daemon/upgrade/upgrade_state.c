@@ -7,13 +7,17 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/bytes/base64.h"
+#include "base/ipc/json_get.h"
 #include "base/memory.h"
+#include "base/os/state_store.h"
 #include "dataplane/daemon/upgrade/upgrade.h"
 #include "dataplane/stream/worker/services.h"
 
 struct passing {
     uint32_t count;
-    int error; // the first errno value
+    int error;     // the first errno value
+    json_t *files; // the items of the state store; borrowed
 };
 
 // Adds `fd` to the descriptors that the child inherits, and returns its number there.
@@ -137,7 +141,8 @@ static json_t *encode_old(const struct upgrade_state *state, struct passing *pas
     json_t *list = json_array();
     for (const struct upgrade_old_process *old = state->old; old < state->old + state->old_count;
          old++)
-        json_array_append_new(list, json_pack("{s:i, s:i, s:o}", "pid", (int)old->pid, "stats",
+        json_array_append_new(list, json_pack("{s:i, s:i, s:i, s:o}", "pid", (int)old->pid, "inbox",
+                                              pass(passing, old->inbox_fd), "stats",
                                               pass(passing, old->stats_fd), "version",
                                               ipc_text(old->version)));
     return list;
@@ -148,12 +153,90 @@ static void decode_old(const json_t *list, struct upgrade_state *state)
     for (size_t i = 0; i < json_array_size(list) && i < UPGRADE_OLD_MAX; i++) {
         struct upgrade_old_process *old = &state->old[state->old_count];
         const char *version;
-        if (json_unpack(json_array_get(list, i), "{s:i, s:i, s:s}", "pid", &old->pid, "stats",
-                        &old->stats_fd, "version", &version) != 0)
+        old->inbox_fd = -1;
+        if (json_unpack(json_array_get(list, i), "{s:i, s?i, s:i, s:s}", "pid", &old->pid, "inbox",
+                        &old->inbox_fd, "stats", &old->stats_fd, "version", &version) != 0)
             continue;
         (void)snprintf(old->version, sizeof(old->version), "%s", version);
         state->old_count++;
     }
+}
+
+// Neither a path nor the contents of a file need be UTF-8. Returns NULL if out of memory.
+static json_t *encode_bytes(struct span bytes)
+{
+    if (!bytes.data)
+        return json_null();
+    char *text = base64_to_text(bytes);
+    json_t *string = json_string(text);
+    free(text);
+    return string;
+}
+
+static json_t *encode_path(const char *path)
+{
+    return encode_bytes(span_of(path, path ? strlen(path) : 0));
+}
+
+// Returns the bytes with a terminator, for free(), or NULL.
+static char *decode_bytes(const json_t *object, const char *key, size_t *size)
+{
+    const char *text = get_text(object, key);
+    char *bytes = text ? (char *)base64_to_bytes(text, size) : NULL;
+    if (bytes)
+        bytes[*size] = '\0';
+    return bytes;
+}
+
+static void encode_item(void *context, const struct state_item *item)
+{
+    struct passing *passing = context;
+    json_t *row =
+        json_pack("{s:o, s:i, s:o, s:i}", "path", encode_path(item->path), "kind", (int)item->kind,
+                  "text", encode_bytes(item->text), "fd", pass(passing, item->fd));
+    if (json_array_append_new(passing->files, row) != 0)
+        passing->error = ENOMEM;
+}
+
+static bool decode_item(const json_t *row)
+{
+    size_t path_size, size = 0;
+    const uint64_t kind = get_unsigned(row, "kind");
+    char *path = decode_bytes(row, "path", &path_size), *text = decode_bytes(row, "text", &size);
+    const bool is_valid = path && (text || !get_text(row, "text"));
+    if (is_valid && kind < STATE_KINDS)
+        state_store_import(&(struct state_item){path, (enum state_kind)kind, span_of(text, size),
+                                                (int)get_integer(row, "fd")});
+    free(path);
+    free(text);
+    return is_valid;
+}
+
+static void encode_files(const struct upgrade_state *state, struct passing *passing, json_t *object)
+{
+    passing->files = json_array();
+    state_store_export(encode_item, passing);
+    json_t *files = json_pack("{s:o, s:i, s:o, s:o, s:b}", "state", passing->files, "access_log",
+                              pass(passing, state->streams.access_log_fd), "access_log_path",
+                              encode_path(state->streams.access_log_path), "log_path",
+                              encode_path(state->log_path), "log_failed", state->has_log_failed);
+    if (json_object_set_new(object, "files", files) != 0)
+        passing->error = ENOMEM;
+}
+
+// `files` is NULL up to release 0.5.0.
+static bool decode_files(json_t *files, struct upgrade_state *state)
+{
+    size_t size;
+    state->streams.access_log_fd = -1;
+    json_unpack(files, "{s:i}", "access_log", &state->streams.access_log_fd);
+    state->streams.access_log_path = decode_bytes(files, "access_log_path", &size);
+    state->log_path = decode_bytes(files, "log_path", &size);
+    state->has_log_failed = get_flag(files, "log_failed");
+    bool is_valid = true;
+    JSON_FOR_EACH (row, json_object_get(files, "state"))
+        is_valid &= decode_item(row);
+    return is_valid;
 }
 
 int upgrade_spawn(const struct launch *launch, const struct upgrade_state *state, int report_fd)
@@ -170,6 +253,7 @@ int upgrade_spawn(const struct launch *launch, const struct upgrade_state *state
     json_object_set_new(object, "old_processes", encode_old(state, &passing));
     json_object_set_new(object, "placement", json_integer(state->placement));
     encode_services(&state->streams, &passing, object);
+    encode_files(state, &passing, object);
     if (state->ports_layout)
         json_object_set_new(object, "ports", encode_ports(state, &passing));
     char *text = json_dumps(object, JSON_COMPACT);
@@ -234,7 +318,8 @@ bool upgrade_state_read(int fd, struct upgrade_state *state)
                     "bgp", "fd", &state->bgp.fd, "interface", &interface, "table", &table,
                     "announced", &announced) == 0 &&
         json_array_size(tickets) == sizeof(state->tickets) &&
-        decode_ports(json_object_get(object, "ports"), state);
+        decode_ports(json_object_get(object, "ports"), state) &&
+        decode_files(json_object_get(object, "files"), state);
     if (is_valid) {
         (void)snprintf(state->socket_path, sizeof(state->socket_path), "%s", socket_path);
         (void)snprintf(state->bgp_interface, sizeof(state->bgp_interface), "%s", interface);
@@ -261,6 +346,8 @@ void upgrade_state_fini(struct upgrade_state *state)
     json_decref(state->streams.services);
     free(state->bgp.announced);
     free(state->ports_layout);
+    free(state->log_path);
+    free(state->streams.access_log_path);
     explicit_bzero(state, sizeof(*state));
 }
 

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/os/file.h"
+#include "base/os/state_store.h"
 #include "dataplane/stream/cache/cache_priv.h"
 
 // A slot of a memo has the expiry in its low bits, and the high bits of the hash above.
@@ -22,8 +24,12 @@ static const char *removals_path_of(const char *socket_path, char out[static PAT
 void http_cache_note_absence(const char *socket_path)
 {
     char path[PATH_MAX];
-    if (removals_path_of(socket_path, path) && access(path, F_OK) == 0)
+    if (!removals_path_of(socket_path, path))
+        return;
+    int inherited = state_store_descriptor(path);
+    if (inherited >= 0 || access(path, F_OK) == 0)
         cache_tier_distrust(path);
+    fd_close(&inherited);
 }
 
 enum error http_cache_create(const struct config_cache *config, const char *socket_path,

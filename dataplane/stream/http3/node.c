@@ -1,6 +1,7 @@
 // Creates the node, and carries datagrams through its inboxes.
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,8 +10,8 @@
 #include "base/hash/random.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "base/os/file.h"
 #include "base/os/monitor_client.h"
+#include "base/os/state_store.h"
 #include "dataplane/stream/http3/http3_priv.h"
 
 #define INBOX_BYTES (4 << 20)
@@ -26,13 +27,11 @@ static void load_secret(uint8_t secret[static SECRET_SIZE], const char *socket_p
     char path[PATH_MAX];
     (void)snprintf(path, sizeof(path), "%s.quic", socket_path);
     size_t size = 0;
-    char *stored = file_read_own(path, &size);
+    char *stored = state_store_read(path, STATE_SECRET, &size);
     if (stored && size == SECRET_SIZE)
         memcpy(secret, stored, SECRET_SIZE);
-    else if (!file_replace(path, span_of(secret, SECRET_SIZE), 0600))
-        log_warning("cannot store the QUIC secret", LOG_STRING("path", path),
-                    LOG_STRING("why", strerror(errno)),
-                    LOG_STRING("effect", "after a crash, HTTP/3 clients wait for their timeout"));
+    else
+        state_store_write(path, STATE_SECRET, span_of(secret, SECRET_SIZE));
     free(stored);
 }
 

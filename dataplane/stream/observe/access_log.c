@@ -33,6 +33,7 @@
 #define TRIM_ROUNDS  128U        // between two releases of unused pages
 #define TOPIC_END_NS (5 * NANOSECONDS_PER_SECOND)
 #define LOOK_NS      (10 * NANOSECONDS_PER_MILLISECOND)
+#define REOPEN_NS    (250 * NANOSECONDS_PER_MILLISECOND) // a reload waits so long for the new file
 // One round waits this long in all for a pipe, a socket or a topic. That bounds a stop.
 #define PATIENCE_NS NANOSECONDS_PER_SECOND
 #define LINES_SIZE  (4 * ACCESS_LINE_MAX)
@@ -43,7 +44,9 @@ struct access_file {
     struct access_format format;
     bool socket, pipe;
     struct sockaddr_un address; // of a socket
-    struct access_file *next;   // its successor; writer: the main thread
+    char path[PATH_MAX];
+    _Atomic bool must_reopen; // `fd` is that of an earlier open; the thread clears it
+    struct access_file *next; // its successor; writer: the main thread
 };
 
 struct block {
@@ -72,8 +75,9 @@ struct access_log {
     struct access_queue *queues[CONFIG_STREAM_CORES_MAX]; // owned; by worker
     uint32_t queue_count;
     pthread_t thread;
-    _Atomic bool stop;     // writer: the main thread
-    _Atomic int import_fd; // writer: the main thread; -1: none
+    _Atomic bool stop;       // writer: the main thread
+    _Atomic int import_fd;   // writer: the main thread; -1: none
+    _Atomic uint32_t topics; // destinations that use a feed
 
     // The rest is the thread's.
     struct worker_counts *counts;
@@ -92,35 +96,55 @@ static bool is_open(const struct access_file *file)
     return file->fd >= 0 || file->topic;
 }
 
-static enum error open_path(struct access_file *file, const char *path, char *why)
+// Returns a descriptor, or -1.
+static int open_path(const char *path, char *why)
 {
     struct stat status;
-    file->socket = stat(path, &status) == 0 && S_ISSOCK(status.st_mode);
-    file->address.sun_family = AF_UNIX;
-    strncpy(file->address.sun_path, path, sizeof(file->address.sun_path) - 1);
     // Not waiting matters for a pipe that nobody reads.
-    file->fd =
-        file->socket
+    int fd =
+        stat(path, &status) == 0 && S_ISSOCK(status.st_mode)
             ? socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)
             : privileged_create(
                   path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NOCTTY | O_NONBLOCK, 0640);
-    file->pipe = file->fd >= 0 && fstat(file->fd, &status) == 0 && S_ISFIFO(status.st_mode);
-    if (file->fd >= 0)
-        return ERROR_NONE;
-    return error_explain(why, ERRBUF_SIZE, ERROR_SYSTEM,
-                         "stream.access-log.path: cannot open %s: %s", path,
-                         write_error_text(errno));
+    if (fd < 0)
+        error_explain(why, ERRBUF_SIZE, ERROR_SYSTEM, "stream.access-log.path: cannot open %s: %s",
+                      path, write_error_text(errno));
+    return fd;
+}
+
+static void classify(struct access_file *file)
+{
+    int type = 0;
+    file->socket =
+        getsockopt(file->fd, SOL_SOCKET, SO_TYPE, &type, &(socklen_t){sizeof(type)}) == 0 &&
+        type == SOCK_DGRAM;
+    file->pipe = fcntl(file->fd, F_GETPIPE_SZ) >= 0;
+    file->address.sun_family = AF_UNIX;
+    memcpy(file->address.sun_path, file->path, sizeof(file->address.sun_path) - 1);
+}
+
+static enum error open_file(struct access_file *file, const char *path, int kept_fd, char *why)
+{
+    (void)snprintf(file->path, sizeof(file->path), "%s", path);
+    file->fd = kept_fd < 0 ? -1 : fcntl(kept_fd, F_DUPFD_CLOEXEC, 0);
+    file->must_reopen = file->fd >= 0;
+    if (file->fd < 0)
+        file->fd = open_path(path, why);
+    if (file->fd < 0)
+        return ERROR_SYSTEM;
+    classify(file);
+    return ERROR_NONE;
 }
 
 static enum error open_destination(struct access_file *file, const struct config_access_log *config,
-                                   struct feed *feed, char *why)
+                                   struct feed *feed, int kept_fd, char *why)
 {
     struct access_format_fault fault;
     if (!access_format_compile(config->format, &file->format, &fault))
         return error_explain(why, ERRBUF_SIZE, ERROR_INVALID, "stream.access-log.format: %s",
                              fault.message);
     if (!config->topic[0])
-        return open_path(file, config->path, why);
+        return open_file(file, config->path, kept_fd, why);
     CHECK(feed); // a configuration with a topic has a log
     enum error error = access_topic_open(feed, config->topic, &file->topic);
     if (error)
@@ -128,14 +152,15 @@ static enum error open_destination(struct access_file *file, const struct config
     return error;
 }
 
-enum error access_file_open(const struct config_access_log *config, struct feed *feed,
+enum error access_file_open(const struct config_access_log *config, struct feed *feed, int kept_fd,
                             struct access_file **file, char *why)
 {
     struct access_file *made = calloc(1, sizeof(*made));
     if (!made)
         return error_explain(why, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory for the access log");
     made->fd = -1;
-    enum error error = config->format ? open_destination(made, config, feed, why) : ERROR_NONE;
+    enum error error =
+        config->format ? open_destination(made, config, feed, kept_fd, why) : ERROR_NONE;
     if (error)
         free(made);
     else
@@ -143,19 +168,10 @@ enum error access_file_open(const struct config_access_log *config, struct feed 
     return error;
 }
 
-struct access_file *access_file_keep(const struct access_log *log, const char *format)
+int access_log_descriptor(const struct access_log *log, const char *path)
 {
-    struct access_format_fault fault;
-    struct access_file *file = malloc(sizeof(*file));
-    if (!file)
-        return NULL;
-    *file = *atomic_load(&log->latest);
-    CHECK(access_format_compile(format, &file->format, &fault));
-    file->fd = fcntl(file->fd, F_DUPFD_CLOEXEC, 0);
-    if (file->fd >= 0)
-        return file;
-    free(file);
-    return NULL;
+    const struct access_file *file = atomic_load(&log->latest);
+    return path && strcmp(file->path, path) == 0 ? file->fd : -1;
 }
 
 void access_file_close(struct access_file *file)
@@ -325,6 +341,34 @@ static void move_lines(struct access_log *log, const struct block_line *line, co
     }
 }
 
+// The descriptor keeps its number, which other threads read.
+static void reopen_file(struct access_file *file)
+{
+    error_buffer why;
+    int fd = open_path(file->path, why);
+    if (fd >= 0) {
+        dup3(fd, file->fd, O_CLOEXEC);
+        close(fd);
+        classify(file);
+    } else {
+        log_warning("cannot reopen the access log; still writing to the old file",
+                    LOG_STRING("why", why));
+    }
+    file->must_reopen = false;
+}
+
+// Prepares all destinations for their first line, and returns the latest.
+static const struct access_file *reopen_files(const struct access_log *log)
+{
+    const struct access_file *latest = atomic_load(&log->latest);
+    for (struct access_file *file = log->oldest;; file = file->next) {
+        if (file->must_reopen)
+            reopen_file(file);
+        if (file == latest)
+            return latest;
+    }
+}
+
 // Takes one buffer of lines per round, so that a backlog does not overrun the log.
 static void import_lines(struct access_log *log)
 {
@@ -333,7 +377,7 @@ static void import_lines(struct access_log *log)
     ssize_t size = offset < 0 ? 0 : pread(fd, log->imported, sizeof(log->imported), offset);
     if (size <= 0)
         return;
-    const struct access_file *file = atomic_load(&log->latest);
+    const struct access_file *file = reopen_files(log);
     const char *line = log->imported, *end = line + size;
     for (const char *last; (last = memchr(line, '\n', (size_t)(end - line))); line = last + 1) {
         size_t length = (size_t)(last + 1 - line);
@@ -388,9 +432,11 @@ static void retire_files(struct access_log *log, const struct access_file *keep)
     while (log->oldest != keep) {
         struct access_file *file = log->oldest;
         log->oldest = file->next;
-        if (file->topic)
+        const bool is_topic = file->topic;
+        if (is_topic)
             count_lost(log, access_topic_end(file->topic, until_ns));
         access_file_close(file);
+        log->topics -= is_topic;
         if (log->oldest && log->oldest->topic)
             access_topic_begin(log->oldest->topic);
     }
@@ -399,7 +445,7 @@ static void retire_files(struct access_log *log, const struct access_file *keep)
 static void run_round(struct access_log *log)
 {
     // Lines of later rounds go to this file or to a successor.
-    const struct access_file *latest = atomic_load(&log->latest);
+    const struct access_file *latest = reopen_files(log);
     uint64_t round = atomic_fetch_add(&log->round, 1);
     struct scheduling_batch batch = scheduling_batch_begin();
     log->waited_ns = 0;
@@ -412,6 +458,7 @@ static void run_round(struct access_log *log)
             if (++spins > 4096)
                 nanosleep(&(struct timespec){.tv_nsec = LOOK_NS / 100}, NULL);
         }
+        reopen_files(log);
         move_block(log, &queue->blocks[round % 2], &batch);
         reset_block(queue, round);
     }
@@ -458,7 +505,7 @@ enum error access_log_create(uint32_t workers, struct worker_counts *counts,
     made->counts = counts;
     char why[ERRBUF_SIZE];
     const struct config_access_log none = {.format = NULL};
-    enum error error = access_file_open(&none, NULL, &made->oldest, why);
+    enum error error = access_file_open(&none, NULL, -1, &made->oldest, why);
     made->latest = made->oldest;
     while (!error && made->queue_count < workers) {
         void *memory;
@@ -495,8 +542,13 @@ struct access_queue *access_log_inbox(struct access_log *log, uint32_t index)
 
 void access_log_direct(struct access_log *log, struct access_file *file)
 {
-    atomic_load(&log->latest)->next = file;
+    struct access_file *previous = atomic_load(&log->latest);
+    const uint64_t until_ns = previous->must_reopen ? 0 : clock_monotonic_ns() + REOPEN_NS;
+    log->topics += file->topic != NULL;
+    previous->next = file;
     atomic_store(&log->latest, file);
+    while (file->must_reopen && clock_monotonic_ns() < until_ns)
+        nanosleep(&(struct timespec){.tv_nsec = NANOSECONDS_PER_MILLISECOND}, NULL);
 }
 
 void access_log_import(struct access_log *log, int fd)
@@ -504,20 +556,15 @@ void access_log_import(struct access_log *log, int fd)
     atomic_store(&log->import_fd, fd);
 }
 
-uint64_t access_log_mark(const struct access_log *log)
+bool access_log_uses_feed(const struct access_log *log)
 {
-    // The next round may have read `latest` already. The one after it ends before a third begins.
-    return atomic_load(&log->round) + 3;
-}
-
-bool access_log_has_reached(const struct access_log *log, uint64_t mark)
-{
-    return atomic_load(&log->round) >= mark;
+    return log->topics > 0;
 }
 
 void access_log_wait(const struct access_log *log, uint64_t timeout_ns)
 {
-    uint64_t mark = access_log_mark(log), until_ns = clock_monotonic_ns() + timeout_ns;
-    while (!access_log_has_reached(log, mark) && clock_monotonic_ns() < until_ns)
+    // The next round may have read `latest` already. The one after it ends before a third begins.
+    uint64_t mark = atomic_load(&log->round) + 3, until_ns = clock_monotonic_ns() + timeout_ns;
+    while (atomic_load(&log->round) < mark && clock_monotonic_ns() < until_ns)
         nanosleep(&(struct timespec){.tv_nsec = NANOSECONDS_PER_MILLISECOND}, NULL);
 }

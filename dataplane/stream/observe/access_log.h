@@ -22,11 +22,14 @@ struct access_queue *access_log_inbox(struct access_log *log, uint32_t index);
 // Opens what the configuration names; where it has no access log, what is written goes nowhere.
 // `feed` leads to its topic, and may be NULL where it names none. On an error `why` has a sentence:
 // ERROR_SYSTEM, ERROR_NO_MEMORY, ERROR_INVALID (its format).
-enum error access_file_open(const struct config_access_log *config, struct feed *feed,
+//
+// `kept_fd` is a borrowed descriptor from an earlier open of the same path, or -1. With it, the
+// caller touches no disk. The thread opens the path again, and keeps the old file if that fails.
+enum error access_file_open(const struct config_access_log *config, struct feed *feed, int kept_fd,
                             struct access_file **file, char *why);
-// Returns the file that `log` writes to, with a valid new format. NULL: out of memory or
-// descriptors. Main thread.
-struct access_file *access_file_keep(const struct access_log *log, const char *format);
+// Returns the borrowed descriptor if `log` writes to `path`, which may be NULL, or else -1. Main
+// thread.
+int access_log_descriptor(const struct access_log *log, const char *path);
 void access_file_close(struct access_file *file); // one that no log has; NULL is allowed
 
 // Writes there from now on; `file` is taken. Cannot fail. Main thread.
@@ -40,8 +43,7 @@ void access_log_put(const struct stream_counters *counters, const struct access_
 // log. The file offset marks the next line. `fd` is borrowed; -1 stops it.
 void access_log_import(struct access_log *log, int fd);
 
-// Returns a mark that the thread reaches when it has acted on all earlier calls.
-uint64_t access_log_mark(const struct access_log *log);
-bool access_log_has_reached(const struct access_log *log, uint64_t mark);
-// Waits for such a mark, but no longer than the timeout.
+// Returns true until the thread has closed its last topic.
+bool access_log_uses_feed(const struct access_log *log);
+// Waits until the thread has acted on all earlier calls, but no longer than the timeout.
 void access_log_wait(const struct access_log *log, uint64_t timeout_ns);

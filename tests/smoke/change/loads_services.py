@@ -161,7 +161,7 @@ class ServerState(Load):
 
 
 class Drains(ServerState):
-    covers = "service:drains service:renames"
+    covers = "service:drains service:renames service:store"
 
 
 class Health(ServerState):

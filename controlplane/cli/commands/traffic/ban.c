@@ -83,6 +83,7 @@ static enum cli_exit change(const struct invocation *invocation)
         request_print_json(answer, stdout);
     else
         print_outcome(options, answer, request.text, is_ban);
+    scope_warn_unless_durable(answer);
     if (scope_print_pending(answer) > 0)
         outcome = CLI_BEHIND;
     json_decref(answer);

@@ -106,7 +106,7 @@ static enum cli_exit set_drained(const struct invocation *invocation)
         print_outcome(invocation, answer, drain);
     else
         outcome = request_not_understood(method);
-    fflush(stdout);
+    scope_warn_unless_durable(answer);
     warn_of_stateless_pool(invocation, answer, is_local, drain);
     if (scope_print_pending(answer) > 0)
         outcome = CLI_BEHIND;
@@ -138,9 +138,6 @@ static void print_node_outcome(const char *node, const json_t *answer, bool drai
     table_clean(node ? node : "", stdout);
     puts(drain ? (changed ? " is drained" : " is already drained")
                : (changed ? " is no longer drained" : " is not drained"));
-    if (json_is_false(json_object_get(answer, "durable")))
-        fputs("this was not stored, so a restart will not keep it: see the data plane's log\n",
-              stderr);
 }
 
 static enum cli_exit set_node_drained(const struct invocation *invocation)
@@ -171,6 +168,7 @@ static enum cli_exit set_node_drained(const struct invocation *invocation)
         request_print_json(answer, stdout);
     else if (outcome == CLI_OK)
         print_node_outcome(node, answer, drain);
+    scope_warn_unless_durable(answer);
     json_decref(answer);
     return outcome;
 }

@@ -71,11 +71,6 @@ static void commit(const struct service_context *context)
     jwks_fetcher_commit(((struct auth_process *)context->state)->jwks, context->config);
 }
 
-static void retire(void *state)
-{
-    jwks_fetcher_retire(((struct auth_process *)state)->jwks);
-}
-
 static void stop(void *state)
 {
     struct auth_process *process = state;
@@ -116,6 +111,5 @@ const struct filter_service auth_service = {
     .start = start,
     .prepare = prepare,
     .commit = commit,
-    .retire = retire,
     .stop = stop,
 };

@@ -28,7 +28,7 @@ static const struct mapped_file signatures_file = {
     .size = sizeof(struct used_signatures),
     .magic = UINT64_C(0x3167697372696577),
     .damaged = "used signatures are forgotten: their file is damaged or not private",
-    .unavailable = "used signatures will be forgotten at a restart or an upgrade",
+    .unavailable = "used signatures are kept in memory only, so a crash forgets them",
 };
 
 static const struct config_auth_signed *settings_of(const struct config_authentication *config)

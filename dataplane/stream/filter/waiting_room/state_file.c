@@ -19,7 +19,7 @@ static const struct mapped_file file = {
     .size = sizeof(struct room_state),
     .magic = STATE_MAGIC,
     .damaged = "waiting rooms start empty: their file is damaged or not private",
-    .unavailable = "waiting rooms will not survive a restart or an upgrade",
+    .unavailable = "waiting rooms are kept in memory only, so a crash empties them",
 };
 
 struct room_state *room_state_open(const char *socket_path)

@@ -44,8 +44,7 @@ struct jwks_fetcher {
     CURLM *multi;
     const char *socket_path; // borrowed, or NULL
     _Atomic bool stops;
-    _Atomic bool is_retired; // the files belong to a successor
-    pthread_mutex_t lock;    // for the next two fields
+    pthread_mutex_t lock; // for the next two fields
     bool has_next;
     struct subscriptions next;
     // Only the thread uses these.
@@ -131,17 +130,6 @@ static void restore_keys(const struct subscription *subscription)
     }
 }
 
-static void store_keys(const struct subscription *subscription, struct span body)
-{
-    struct jwks_source *source = subscription->source;
-    source->is_stored = jwks_file_store(source, subscription->fetcher->socket_path, body);
-    if (!source->is_stored)
-        log_warning("keys from jwks-url not stored; a restart or an upgrade will not keep them",
-                    LOG_STRING("authentication", subscription->name),
-                    LOG_STRING("cause", strerror(errno)),
-                    LOG_STRING("remedy", "put node.socket on a file system with free space"));
-}
-
 static void note_failure(const struct subscription *subscription, const char *cause)
 {
     struct jwks_source *source = subscription->source;
@@ -169,8 +157,8 @@ static void take_keys(const struct subscription *subscription, struct span body)
     uint32_t count = keys ? jwk_set_count(keys) : 0;
     if (keys) { // also an empty set, because the issuer has withdrawn its keys
         const struct jwks_fetcher *fetcher = subscription->fetcher;
-        if (fetcher->socket_path && !fetcher->is_retired && (is_new || !source->is_stored))
-            store_keys(subscription, body);
+        if (fetcher->socket_path)
+            jwks_file_store(source, fetcher->socket_path, body);
         source->restore_ns = UINT64_MAX;
         jwks_source_publish(source, keys);
     }
@@ -380,12 +368,6 @@ void jwks_fetcher_commit(struct jwks_fetcher *fetcher, const struct config *conf
     fetcher->has_next = true;
     pthread_mutex_unlock(&fetcher->lock);
     curl_multi_wakeup(fetcher->multi);
-}
-
-void jwks_fetcher_retire(struct jwks_fetcher *fetcher)
-{
-    if (fetcher)
-        atomic_store(&fetcher->is_retired, true);
 }
 
 void jwks_fetcher_destroy(struct jwks_fetcher *fetcher)

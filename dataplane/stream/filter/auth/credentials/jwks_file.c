@@ -3,11 +3,12 @@
 // to rename files in the directory, and the line keeps one issuer's keys from standing in for
 // another's.
 #include <errno.h>
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "base/keys/digest.h"
-#include "base/os/file.h"
+#include "base/os/state_store.h"
 #include "dataplane/stream/filter/auth/credentials/jwks_source_priv.h"
 
 struct jwks_file {
@@ -24,7 +25,7 @@ static void name_file(struct jwks_file *file, const struct jwks_source *source,
     file->first_line[DIGEST_TEXT_SIZE - 1] = '\n';
 }
 
-bool jwks_file_store(const struct jwks_source *source, const char *socket_path, struct span body)
+void jwks_file_store(const struct jwks_source *source, const char *socket_path, struct span body)
 {
     struct jwks_file file;
     name_file(&file, source, socket_path);
@@ -32,13 +33,10 @@ bool jwks_file_store(const struct jwks_source *source, const char *socket_path, 
     char *text = malloc(size);
     if (text)
         memcpy(mempcpy(text, file.first_line, sizeof(file.first_line)), body.data, body.size);
-    bool is_stored = text && file_replace(file.path, span_of(text, size), 0600);
-    int error = errno;
+    // An older file must not stay, because it may have a key that the issuer has withdrawn.
+    state_store_write(file.path, STATE_SECRET, span_of(text, text ? size : 0));
     free(text);
-    if (!is_stored) // it may have a key that the issuer has withdrawn
-        unlink(file.path);
-    errno = error;
-    return is_stored;
+    state_store_flush(file.path);
 }
 
 struct jwk_set *jwks_file_load(const struct jwks_source *source, const char *socket_path)
@@ -46,7 +44,7 @@ struct jwk_set *jwks_file_load(const struct jwks_source *source, const char *soc
     struct jwks_file file;
     name_file(&file, source, socket_path);
     size_t size, at = sizeof(file.first_line);
-    char *text = file_read_own(file.path, &size);
+    char *text = state_store_read(file.path, STATE_SECRET, &size);
     if (!text)
         return NULL;
     struct jwk_fault fault;

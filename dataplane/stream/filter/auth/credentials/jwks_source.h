@@ -36,6 +36,4 @@ enum error jwks_fetcher_prepare(struct jwks_fetcher **fetcher, const struct conf
                                 const char *socket_path);
 // Makes the thread fetch the sources of this configuration and no others. The caller holds them.
 void jwks_fetcher_commit(struct jwks_fetcher *fetcher, const struct config *config);
-// Ends the storing of keys, because a successor writes the same files. NULL is allowed.
-void jwks_fetcher_retire(struct jwks_fetcher *fetcher);
 void jwks_fetcher_destroy(struct jwks_fetcher *fetcher); // NULL is allowed in both

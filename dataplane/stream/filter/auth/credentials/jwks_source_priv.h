@@ -23,7 +23,6 @@ struct jwks_source {
     uint64_t fetched_ns;            // end of the last fetch
     uint64_t logged_ns;             // of the last failure in the log; 0: none since a success
     uint64_t restore_ns; // when the stored keys are read; 0: not yet known; UINT64_MAX: never
-    bool is_stored;      // the file has `keys`
 
     char identity[]; // the key of `entry`
 };
@@ -33,7 +32,7 @@ void jwks_source_publish(struct jwks_source *source, struct jwk_set *keys);
 
 // jwks_file.c
 
-// Stores the issuer's response. Returns false with errno, and the file then does not exist.
-bool jwks_file_store(const struct jwks_source *source, const char *socket_path, struct span body);
+// Stores the issuer's response.
+void jwks_file_store(const struct jwks_source *source, const char *socket_path, struct span body);
 // Returns a reference to the stored keys. NULL: errno is ENOENT if there are none.
 struct jwk_set *jwks_file_load(const struct jwks_source *source, const char *socket_path);

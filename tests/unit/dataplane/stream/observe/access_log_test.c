@@ -59,7 +59,7 @@ static void direct(struct subject *subject)
     struct access_file *file;
     char why[ERRBUF_SIZE];
     const struct config_access_log config = {.path = subject->path, .format = json};
-    if (access_file_open(&config, NULL, &file, why) != ERROR_NONE)
+    if (access_file_open(&config, NULL, -1, &file, why) != ERROR_NONE)
         fail_msg("%s", why);
     access_log_direct(subject->log, file);
 }
@@ -293,7 +293,7 @@ static void the_last_lines_get_to_their_topic(void **state)
     const struct config_access_log config = {.topic = "t", .format = json};
     small_log_open(&log, 8u << 20, &small_log_forever);
     assert_int_equal(feed_create(log.spool, woken, NULL, &ending.feed), ERROR_NONE);
-    assert_int_equal(access_file_open(&config, ending.feed, &file, why), ERROR_NONE);
+    assert_int_equal(access_file_open(&config, ending.feed, -1, &file, why), ERROR_NONE);
     access_log_direct(subject->log, file);
     put(subject, span_of("/a", 2));
     put(subject, span_of("/b", 2));
@@ -319,7 +319,7 @@ static void a_path_that_cannot_be_opened_is_told(void **state)
     char why[ERRBUF_SIZE];
     char path[] = "/nowhere/log";
     const struct config_access_log config = {.path = path, .format = json};
-    assert_int_equal(access_file_open(&config, NULL, &file, why), ERROR_SYSTEM);
+    assert_int_equal(access_file_open(&config, NULL, -1, &file, why), ERROR_SYSTEM);
     assert_string_equal(
         why, "stream.access-log.path: cannot open /nowhere/log: No such file or directory");
 }
