@@ -21,6 +21,7 @@
 #include "base/os/clock.h"
 #include "base/os/descriptors.h"
 #include "base/os/reclaim.h"
+#include "base/os/stall.h"
 #include "base/transport/handover.h"
 #include "base/transport/tls.h"
 #include "dataplane/listen/admission.h"
@@ -59,11 +60,13 @@ struct look {
 struct log_worker {
     const struct config *config; // until it has started
     pthread_t thread;
-    sem_t started;           // posted by the log's thread when `error` is set
-    sem_t may_end;           // posted by the main thread after `stop`
-    bool has_started;        // the main thread has taken `started`
-    _Atomic bool has_closed; // writer: the log's thread; only its exit is left
-    _Atomic bool stop;       // writer: the main thread
+    sem_t started;              // posted by the log's thread when `error` is set
+    sem_t may_end;              // posted by the main thread after `stop`
+    bool has_started;           // the main thread has taken `started`
+    _Atomic bool has_closed;    // writer: the log's thread; only its exit is left
+    _Atomic bool awaits_lock;   // writer: the main thread; the open waits for another process
+    _Atomic bool is_locked_out; // writer: the log's thread; that wait has been long
+    _Atomic bool stop;          // writer: the main thread
     _Atomic(struct look *)
         wanted;             // by the main thread, whose it is again when it is taken off here
     struct mailbox *guests; // by the main thread: sockets of connections to take in
@@ -182,6 +185,16 @@ static void refused(struct listener *listener, void *context)
 
 static const struct listener_user listener_user = {.accepted = accepted, .refused = refused};
 
+// Returns false if the open must not try again.
+static bool await_lock(struct log_worker *worker, uint32_t *attempts)
+{
+    if (reclaim_wait(attempts))
+        return true;
+    *attempts = 0;
+    worker->is_locked_out = true;
+    return worker->awaits_lock;
+}
+
 static enum error open_log(struct log_worker *worker)
 {
     const struct config_log *config = &worker->config->log;
@@ -199,7 +212,7 @@ static enum error open_log(struct log_worker *worker)
     uint32_t attempts = 0;
     do
         error = device_open(ring, &on, &worker->device, why);
-    while (error == ERROR_EXISTS && reclaim_wait(&attempts));
+    while (error == ERROR_EXISTS && await_lock(worker, &attempts));
     if (error)
         return error_explain(worker->why, sizeof(worker->why), error, "log: %.500s", why);
     error = spool_open(worker->device, &options, &worker->spool, why);
@@ -563,8 +576,21 @@ enum error log_worker_poll_open(struct log_worker *worker, char *why)
                          : ERROR_NONE;
 }
 
+bool log_worker_await_open(struct log_worker *worker)
+{
+    worker->awaits_lock = true;
+    worker->has_started = stall_await(&worker->started, worker->thread, &worker->is_locked_out);
+    return worker->has_started;
+}
+
+void log_worker_cancel_open(struct log_worker *worker)
+{
+    worker->awaits_lock = false;
+}
+
 static void await_open(struct log_worker *worker)
 {
+    log_worker_cancel_open(worker);
     if (!worker->has_started)
         TEMP_FAILURE_RETRY(sem_wait(&worker->started));
     worker->has_started = true;

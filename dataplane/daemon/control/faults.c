@@ -6,6 +6,7 @@
 #include "base/ipc/json_set.h"
 #include "base/os/acceptor.h"
 #include "base/os/clock.h"
+#include "base/os/state_store.h"
 #include "base/ring/ring.h"
 #include "dataplane/daemon/config/source.h"
 
@@ -24,6 +25,9 @@ void faults_report(const struct daemon *daemon, json_t *status, json_t *metrics)
     char name_error[ERRBUF_SIZE] = "", reload_error[ERRBUF_SIZE + 32];
     (void)snprintf(reload_error, sizeof(reload_error), "the last reload failed: %s",
                    daemon->reload_error);
+    char state_error[ERRBUF_SIZE] = "", log_failure[ERRBUF_SIZE + 32];
+    (void)snprintf(log_failure, sizeof(log_failure), "the log is not running: %s",
+                   daemon->log_handover.failure);
     const struct fault faults[] = {
         {"weir_unresolved_names", "Host names of servers whose last DNS lookup has failed.",
          daemon->streams ? streams_failing_names(daemon->streams, name_error) : 0, NULL,
@@ -39,6 +43,10 @@ void faults_report(const struct daemon *daemon, json_t *status, json_t *metrics)
          acme != NULL, NULL, acme},
         {"weir_monitor_lost", "1 after the data plane's weir-monitor has exited.",
          daemon->has_lost_monitor, NULL, PRIVILEGES_LOST "; restart weir-dataplane"},
+        {"weir_state_files_unwritten", "State files that the data plane cannot bring up to date.",
+         state_store_failures(state_error, sizeof(state_error)), NULL, state_error},
+        {"weir_log_unavailable", "1 while the log cannot be opened after an upgrade.",
+         !daemon->log && daemon->log_handover.failure[0], NULL, log_failure},
         {"weir_config_last_reload_failed", "1 from a failed reload until one succeeds.",
          daemon->has_failed_reload, NULL, reload_error},
         {"weir_config_committed_revision", "The running revision, or 0 for uncommitted files.",

@@ -16,6 +16,11 @@ enum error streams_open_access_log(const struct streams *streams, const struct c
 {
     struct config_access_log destination = config->stream.access_log;
     char path[32];
+    const struct streams_handover *inherited = streams->inherited;
+    int kept_fd = access_log_descriptor(streams->log, destination.path);
+    if (inherited && inherited->access_log_path && destination.path &&
+        strcmp(inherited->access_log_path, destination.path) == 0)
+        kept_fd = inherited->access_log_fd;
     if (destination.topic[0] && !streams->feed) {
         // Opening the file again leaves the inherited file offset to the process that reads.
         (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", streams->spill_fd);
@@ -23,7 +28,7 @@ enum error streams_open_access_log(const struct streams *streams, const struct c
         destination.path = path;
         destination.format = streams->spills ? destination.format : NULL;
     }
-    return access_file_open(&destination, streams->feed, file, why);
+    return access_file_open(&destination, streams->feed, kept_fd, file, why);
 }
 
 void streams_export(struct streams *streams, struct streams_handover *handover)
@@ -32,6 +37,9 @@ void streams_export(struct streams *streams, struct streams_handover *handover)
         streams->spill_fd = memfd_create("weir-access-log", MFD_CLOEXEC);
     listen_sockets_export(streams->sockets, handover);
     handover->spill_fd = streams->spill_fd;
+    const char *path = streams->config->stream.access_log.path;
+    handover->access_log_fd = access_log_descriptor(streams->log, path);
+    handover->access_log_path = path ? strdup(path) : NULL;
     handover->services = filter_services_save(streams);
     json_object_set_new(handover->services, NAMES_HANDOVER_KEY, names_save(streams->names));
     if (streams->cache) {
@@ -71,13 +79,12 @@ enum error streams_detach_log(struct streams *streams, char *why)
         streams->config->stream.access_log.topic[0] ? streams_reopen_log(streams, why) : ERROR_NONE;
     if (error)
         streams->feed = feed;
-    streams->detach_mark = access_log_mark(streams->log);
     return error;
 }
 
 bool streams_uses_log(const struct streams *streams)
 {
-    return streams->feed || !access_log_has_reached(streams->log, streams->detach_mark);
+    return streams->feed || access_log_uses_feed(streams->log);
 }
 
 void streams_attach_log(struct streams *streams, struct feed *feed)
@@ -154,7 +161,6 @@ uint64_t streams_include_old(struct streams *streams, struct stats_reader *const
 void streams_retire(struct streams *streams)
 {
     streams_include_old(streams, NULL, 0);
-    filter_services_retire(streams);
     if (streams->cache)
         http_cache_retire(streams->cache);
     streams_stop_accepting(streams);

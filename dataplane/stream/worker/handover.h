@@ -20,13 +20,15 @@ struct streams_handover {
     // A file in memory, or -1. A process that has given up the log appends the lines for its access
     // log topic to it, and the newest process moves them to its own access log.
     int spill_fd;
+    int access_log_fd;     // or -1
+    char *access_log_path; // of that descriptor; owned, or NULL
     // The file of dataplane/stream/cache/relay.h, or -1, and the first record that may be new.
     int purges_fd;
     uint64_t purges_offset;
     json_t *services; // owned, with its descriptors: what filters have saved, by key; or NULL
 };
 
-// The caller frees the two lists of `handover`, and `handover->services`.
+// The caller frees the two lists and the path of `handover`, and `handover->services`.
 void streams_export(struct streams *streams, struct streams_handover *handover);
 
 // Applies the purges that old processes have passed on. streams_turn() applies the later ones.

@@ -198,21 +198,6 @@ static void adopt(struct streams *streams, struct streams_plan *plan)
     streams->compiled = plan->compiled;
 }
 
-// A file that is open already must not block a reload, which may renew a certificate.
-static enum error prepare_access_log(const struct streams *streams, const struct config *config,
-                                     struct access_file **file, char *why)
-{
-    const struct config_access_log *next = &config->stream.access_log;
-    const char *running = streams->config ? streams->config->stream.access_log.path : NULL;
-    enum error error = streams_open_access_log(streams, config, file, why);
-    if (error != ERROR_SYSTEM || !running || !next->path || strcmp(running, next->path) != 0)
-        return error;
-    log_warning("cannot reopen the access log; still writing to the old file",
-                LOG_STRING("why", why));
-    *file = access_file_keep(streams->log, next->format);
-    return ERROR_NONE;
-}
-
 enum error streams_prepare(struct streams *streams, const struct config *config,
                            struct streams_plan **plan, char *why)
 {
@@ -230,7 +215,7 @@ enum error streams_prepare(struct streams *streams, const struct config *config,
         return ERROR_NO_MEMORY;
     }
     struct access_file *log_file;
-    enum error error = prepare_access_log(streams, config, &log_file, why);
+    enum error error = streams_open_access_log(streams, config, &log_file, why);
     if (error)
         goto failed;
     if (names_watch(streams->names, config) == ERROR_NONE)
@@ -311,7 +296,7 @@ enum error streams_rehearse(const struct streams *streams, const struct config *
             error = socket_rehearse_udp(listener, udp_protocol()->socket, why);
     }
     if (!error)
-        error = prepare_access_log(streams, config, &log_file, why);
+        error = streams_open_access_log(streams, config, &log_file, why);
     if (!error)
         access_file_close(log_file);
     return error;

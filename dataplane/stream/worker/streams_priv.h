@@ -31,7 +31,6 @@ struct streams {
     const struct streams_handover *inherited; // borrowed during the start, or NULL
     int spill_fd;                             // owned, or -1; see struct streams_handover
     bool spills;                              // the log was given to a successor
-    uint64_t detach_mark;                     // at which the access log has left `feed`
     bool has_resets;                          // a backend has or had `reset-connections`
     uint64_t states_due_ns;                   // for streams_publish_states()
     struct published_state {
@@ -68,7 +67,6 @@ enum error filter_services_prepare(struct streams *streams, const struct compile
 void filter_services_commit(struct streams *streams, const struct compiled *compiled);
 void filter_services_turn(struct streams *streams, uint64_t now_ns);
 json_t *filter_services_save(struct streams *streams);
-void filter_services_retire(struct streams *streams);
 void filter_services_stop(struct streams *streams);
 
 // cache_upkeep.c
