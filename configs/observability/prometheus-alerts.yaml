@@ -31,6 +31,13 @@ groups:
         annotations:
           summary: "The last reload of {{ $labels.instance }} failed, so a restart may fail too."
           description: Run `weirctl show status`.
+      - alert: WeirStateNotStored
+        expr: weir_state_files_unwritten > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot store its state, so a restart would lose changes."
+          description: Run `weirctl show status`.
       - alert: WeirDataPlaneWarning
         expr: >-
           weir_monitor_lost + weir_health_checker_missing + weir_discovery_inactive
@@ -302,6 +309,13 @@ groups:
         annotations:
           summary: "The log of {{ $labels.instance }} refuses writes."
           description: Its disk has failed. Repair it, then restart the data plane.
+      - alert: WeirLogUnavailable
+        expr: weir_log_unavailable > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} runs without its log since an upgrade."
+          description: Run `weirctl show status`.
       - alert: WeirLogAlmostFull
         expr: weir_log_disk_used_bytes / weir_log_disk_bytes > 0.9
         for: 10m

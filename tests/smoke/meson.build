@@ -16,6 +16,7 @@ gate = {
   'control/acme': [90, 'controlplane/acme controlplane/daemon/sync'],
   'packet/handover': [90, 'dataplane/packet/worker dataplane/daemon/upgrade'],
   'stream/upgrade': [80, 'dataplane/daemon/upgrade dataplane/listen'],
+  'stream/upgrade_disk': [25, 'dataplane/daemon/upgrade dataplane/daemon/state dataplane/daemon/log'],
   'stream/postgres': [70, 'dataplane/stream/proxy/postgres controlplane/health/postgres'],
   'control/operations': [50, 'controlplane/drain controlplane/daemon/node controlplane/daemon/offline controlplane/cli/commands/cluster'],
   'control/includes': [30, 'base/config controlplane/cli/commands/config dataplane/daemon/config'],
@@ -131,6 +132,7 @@ gate = {
 # `make test-long` and the release check run these: benchmarks, exercises, case studies and other
 # costly scenarios.
 long = {
+  'stream/upgrade_stall_long': [70, 'dataplane/daemon/upgrade dataplane/daemon/log dataplane/cache'],
   'change/busy_node_long': [1500, 'dataplane/daemon/upgrade dataplane/daemon/state dataplane/stream/worker'],
   'reload/keys_long': [1200, 'base/config dataplane/daemon/config dataplane/stream/worker'],
   'stream/deadlines': [110, 'dataplane/daemon'],

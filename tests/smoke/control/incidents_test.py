@@ -8,6 +8,7 @@ import signal
 import socket
 import time
 
+import broker
 import harness
 from certificates import backdate
 from clocks import UNSET, Clock
@@ -245,6 +246,19 @@ class Incidents(harness.LabTest):
         scene.config["routes"][0]["error-pages"] = [{"oops": 1}]
         scene.plane.write(scene.config)
         scene.ctl("reload")
+
+    @incident("WeirStateNotStored", r"cannot write the state file .*\.drains: Is a directory")
+    def test_a_state_file_cannot_be_written(scene):
+        scene.start()
+        os.mkdir(scene.plane.socket + ".drains")
+        scene.test.assertIn("not stored", scene.ctl("drain", "app", "s1", "--local"))
+
+    @incident("WeirLogUnavailable", "the log is not running: .*No such file")
+    def test_an_upgrade_finds_the_disk_of_the_log_gone(scene):
+        os.mkdir(scene.lab.path("disk"))
+        scene.start(log=broker.configuration(scene.lab.path("disk/log"))["log"])
+        os.rename(scene.lab.path("disk"), scene.lab.path("gone"))
+        harness.upgrade(scene.test, scene.plane)
 
     @incident("WeirDataPlaneDown", "data plane is not running")
     def test_the_data_plane_is_gone(scene):
