@@ -1,5 +1,6 @@
 #include "base/wire/proxy_header.h"
 
+#include <arpa/inet.h>
 #include <string.h>
 
 #include "base/bytes/cursor.h"
@@ -22,11 +23,13 @@ static bool take_word(struct span *line, char *out)
     return true;
 }
 
-static bool take_address(struct span *line, bool v4, struct ip_address *address)
+// A dual-stack balancer writes an IPv4 address as mapped IPv6. nginx takes the line's family from
+// the client alone, so the addresses of a mixed pair do not both match it.
+static bool take_address(struct span *line, struct ip_address *address)
 {
     char word[IP_TEXT_SIZE];
-    return take_word(line, word) && ip_parse(word, address) == ERROR_NONE &&
-           ip_is_v4(address) == v4;
+    return take_word(line, word) && (inet_pton(AF_INET6, word, address->bytes) == 1 ||
+                                     ip_parse(word, address) == ERROR_NONE);
 }
 
 static bool take_port(struct span *line, uint16_t *port)
@@ -66,10 +69,9 @@ static enum proxy_header_verdict read_line(struct span received, struct proxy_he
         return PROXY_HEADER_DONE;
     if (!v4 && strcmp(word, "TCP6") != 0)
         return PROXY_HEADER_BAD;
-    bool good = take_address(&line, v4, &header->client) &&
-                take_address(&line, v4, &header->service) &&
-                take_port(&line, &header->client_port) && take_port(&line, &header->service_port) &&
-                line.size == 0;
+    bool good = take_address(&line, &header->client) && (!v4 || ip_is_v4(&header->client)) &&
+                take_address(&line, &header->service) && take_port(&line, &header->client_port) &&
+                take_port(&line, &header->service_port) && line.size == 0;
     return good ? PROXY_HEADER_DONE : PROXY_HEADER_BAD;
 }
 
@@ -137,8 +139,7 @@ static const uint8_t padding[PROXY_HEADER_PADDING] = {0x04, 0, 1, 0};
 
 uint32_t proxy_header_write(uint8_t *out, const struct proxy_header_told *told)
 {
-    bool v4 = ip_is_v4(told->client);
-    DCHECK(ip_is_v4(told->service) == v4);
+    bool v4 = ip_is_v4(told->client) && ip_is_v4(told->service);
     uint32_t size = proxy_header_size(v4) + (told->padded ? PROXY_HEADER_PADDING : 0);
     uint32_t address_size = v4 ? 4 : 16, address_at = 16 - address_size;
     memcpy(out, signature, sizeof(signature));

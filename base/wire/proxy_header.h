@@ -38,7 +38,7 @@ static inline uint32_t proxy_header_size(bool v4)
     return v4 ? PROXY_HEADER_SIZE_V4 : PROXY_HEADER_SIZE_V6;
 }
 
-// What is written. Ports in network byte order; both addresses are of one version.
+// What is written. Ports in network byte order. A mixed pair is written as mapped IPv6.
 struct proxy_header_told {
     const struct ip_address *client;
     const struct ip_address *service;

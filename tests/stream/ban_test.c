@@ -70,6 +70,19 @@ static void open_and_new_connections_are_refused(void **state)
 #define LIMIT(more) \
     LOCAL "rate-limits: [{name: r, key: address, rate: 1/d, ban-after: 2/h" more "}]\n"
 
+static void a_mapped_address_has_the_limit_and_the_ban_of_its_ipv4_address(void **state)
+{
+    static const char mapped[] = "PROXY TCP6 ::ffff:" CLIENT " 2001:db8::1 1000 80\r\n";
+    open_rig(LIMITED, LIMIT(""));
+    int plain = connect_from(CLIENT), fd = rig_request(&rig, mapped);
+    assert_int_equal(status_of(plain, PROXY), 200);
+    assert_int_equal(status_of(fd, PROXY), 429);
+    close(plain);
+    close(fd);
+    test_ban(rig.bans, "192.0.2.0/24");
+    rig_hear_end(rig_request(&rig, mapped));
+}
+
 static void a_limit_bans_the_client_of_a_proxy_but_not_the_proxy(void **state)
 {
     open_rig(LIMITED, LIMIT(""));
@@ -148,6 +161,8 @@ int main(void)
         cmocka_unit_test_teardown(a_grpc_call_is_refused_by_its_status, content_close),
         cmocka_unit_test_teardown(open_and_new_connections_are_refused, content_close),
         cmocka_unit_test_teardown(a_limit_bans_the_client_of_a_proxy_but_not_the_proxy,
+                                  content_close),
+        cmocka_unit_test_teardown(a_mapped_address_has_the_limit_and_the_ban_of_its_ipv4_address,
                                   content_close),
         cmocka_unit_test_teardown(a_dry_run_bans_no_client, content_close),
         cmocka_unit_test_teardown(a_failure_limit_bans_a_client, content_close),

@@ -246,9 +246,9 @@ static void a_route_denies_connections_without_http(void **state)
         "listeners: [{name: web, address: %/web, protocol: tcp, backend: app,\n"
         "  accept-proxy-protocol: '::/128'}]\n"
         "routes: [{name: r, listeners: web, from: 10.0.0.0/8, respond: {status: 403}}]\n");
-    int denied = rig_request(&rig, "PROXY TCP4 10.0.0.1 10.0.0.2 1000 80\r\nfirst");
+    int denied = rig_request(&rig, "PROXY TCP6 ::ffff:10.0.0.1 ::2 1000 80\r\nfirst");
     rig_hear_end(denied);
-    int allowed = rig_request(&rig, "PROXY TCP4 192.0.2.1 10.0.0.2 1000 80\r\nsecond");
+    int allowed = rig_request(&rig, "PROXY TCP6 ::ffff:192.0.2.1 ::2 1000 80\r\nsecond");
     int server = rig_accept(&rig, NULL);
     rig_hear(server, "second");
     close(denied);

@@ -219,7 +219,7 @@ static const struct connection_user server_user = {
     .expired = expired,
 };
 
-// Sends the PROXY protocol header. Both of its addresses must be of one family.
+// Sends the PROXY protocol header.
 static bool tell_client(struct upstream_pool *pool, struct connection *connection,
                         const struct upstream_origin *origin)
 {
@@ -228,14 +228,9 @@ static bool tell_client(struct upstream_pool *pool, struct connection *connectio
         const struct transport_address local = transport_local_address(destination.socket);
         destination.address = transport_address_ip(&local, &destination.port);
     }
-    const uint8_t none[4] = {0};
-    bool v4 = ip_is_v4(&origin->address);
-    struct ip_address service = destination.address;
-    if (ip_is_v4(&service) != v4)
-        service = v4 ? ip_from_v4(none) : (struct ip_address){.bytes = {0}};
     const struct proxy_header_told told = {
         .client = &origin->address,
-        .service = &service,
+        .service = &destination.address,
         .client_port = htons(origin->port),
         .service_port = htons(destination.port),
     };

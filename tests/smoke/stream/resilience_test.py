@@ -110,8 +110,10 @@ class ProxyProtocol(StreamTest):
             client.sendall(first_bytes)
             server.settimeout(20)
             with server.accept()[0] as connection:
-                header = connection.recv(28, socket.MSG_WAITALL)
-        return socket.inet_ntoa(header[20:24]), int.from_bytes(header[26:28], "big")
+                size = connection.recv(16, socket.MSG_WAITALL)[15]
+                body = connection.recv(size, socket.MSG_WAITALL)
+        family = socket.AF_INET if size == 12 else socket.AF_INET6
+        return socket.inet_ntop(family, body[size // 2 - 2:-4]), int.from_bytes(body[-2:], "big")
 
     def test_destination(self):
         """It is the address that the client connected to, at Weir or at a proxy in front."""
@@ -124,6 +126,11 @@ class ProxyProtocol(StreamTest):
             self.assertEqual(("127.0.0.44", PLAIN), self.destination_sent(HOST, request))
             self.assertEqual(("192.0.2.7", 443), self.destination_sent(
                 "127.0.0.9", b"PROXY TCP4 192.0.2.1 192.0.2.7 5000 443\r\n" + request))
+            for pair, sent in ((b"::ffff:192.0.2.1 ::ffff:192.0.2.7", "192.0.2.7"),
+                               (b"::ffff:192.0.2.1 2001:db8::7", "2001:db8::7"),
+                               (b"2001:db8::1 ::ffff:192.0.2.7", "::ffff:192.0.2.7")):
+                self.assertEqual((sent, 443), self.destination_sent(
+                    "127.0.0.9", b"PROXY TCP6 %s 5000 443\r\n" % pair + request))
             plane.stop()
 
 

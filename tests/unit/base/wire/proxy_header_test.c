@@ -16,15 +16,17 @@ struct example {
     uint32_t header_size;
 };
 
-#define EXAMPLE(text, ...)                  \
-    {                                       \
-        text, sizeof(text) - 1, __VA_ARGS__ \
-    }
+#define EXAMPLE(text, ...) {text, sizeof(text) - 1, __VA_ARGS__}
 
 static const struct example examples[] = {
     EXAMPLE("PROXY TCP4 192.0.2.1 192.0.2.2 56324 443\r\nGET", PROXY_HEADER_DONE, false,
             "192.0.2.1", 56324, 42),
     EXAMPLE("PROXY TCP6 2001:db8::1 ::2 1 2\r\n", PROXY_HEADER_DONE, false, "2001:db8::1", 1, 32),
+    EXAMPLE("PROXY TCP6 ::ffff:192.0.2.1 ::ffff:192.0.2.2 1 2\r\n", PROXY_HEADER_DONE, false,
+            "192.0.2.1", 1, 50),
+    EXAMPLE("PROXY TCP6 ::FFFF:c000:201 ::2 1 2\r\n", PROXY_HEADER_DONE, false, "192.0.2.1", 1, 36),
+    EXAMPLE("PROXY TCP6 ::1 192.0.2.2 1 2\r\n", PROXY_HEADER_DONE, false, "::1", 1, 30),
+    EXAMPLE("PROXY TCP4 192.0.2.1 ::2 1 2\r\n", PROXY_HEADER_DONE, false, "192.0.2.1", 1, 30),
     EXAMPLE("PROXY UNKNOWN ffff::1 x 0 0\r\n", PROXY_HEADER_DONE, true, NULL, 0, 29),
     EXAMPLE("PROXY UNKNOWN\r\n", PROXY_HEADER_DONE, true, NULL, 0, 15),
     EXAMPLE("PROXY TCP4 2001:db8::1 ::2 1 2\r\n", PROXY_HEADER_BAD, false, NULL, 0, 0),
