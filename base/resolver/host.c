@@ -1,111 +1,80 @@
-// The addresses of a host. The A and AAAA queries are sent separately: for AF_UNSPEC, c-ares waits
-// for both replies and then hides the failure of either one.
-#include <ares.h>
+// The addresses of a host. A refresh walks the search list once, with an A and an AAAA query for
+// each name. The walk ends at the first name that has an address, or about which DNS fails to say
+// so.
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/os/interface.h"
+#include "base/number.h"
 #include "base/resolver/resolver_priv.h"
 
-#define FAMILIES 2
 // Some name servers never answer AAAA queries. Their IPv4-only hosts are retried at this interval.
 #define BROKEN_AAAA_RETRY_S 30u
 #define LOCAL_TTL_S         60u // a change of /etc/hosts does not wait for it
+// The additional section may omit a family, so an SRV target is asked for it at this interval.
+#define OMITTED_RETRY_S 60u
+// The answers that must lack the address of a connection. The first three may come from one cached
+// sample, but the others are a TTL apart.
+#define MOVE_MISSES 5u
 
-static const int address_families[FAMILIES] = {AF_INET, AF_INET6};
+// ---- Addresses that need no query.
 
-static int compare_addresses(const void *left, const void *right)
+// Returns the records of one family among sorted ones.
+static struct dns_reply select_family(struct dns_record *records, uint32_t count, int family)
 {
-    return memcmp(left, right, sizeof(struct ip_address));
-}
-
-// Takes ownership of `addresses`, which is NULL if there was no memory for them.
-static void store(struct resolver_family *family, struct ip_address *addresses, uint32_t count)
-{
-    family->error = addresses ? NULL : error_text(ERROR_NO_MEMORY);
-    if (!addresses)
-        return;
-    qsort(addresses, count, sizeof(*addresses), compare_addresses);
-    free(family->addresses);
-    family->addresses = addresses;
-    family->count = 0;
+    struct dns_reply reply = {.ttl_s = UINT32_MAX};
     for (uint32_t i = 0; i < count; i++) {
-        if (i == 0 || !ip_equal(&addresses[i], &addresses[family->count - 1]))
-            addresses[family->count++] = addresses[i];
-    }
-}
-
-static void store_reply(struct resolver_family *family, const struct ares_addrinfo_node *nodes)
-{
-    uint32_t count = 0;
-    for (const struct ares_addrinfo_node *node = nodes; node; node = node->ai_next)
-        count++;
-    struct ip_address *addresses = calloc(count + 1U, sizeof(*addresses));
-    count = 0;
-    for (const struct ares_addrinfo_node *node = nodes; addresses && node; node = node->ai_next) {
-        // For a numeric name, c-ares may return an address of the other family.
-        if (node->ai_family != address_families[family - family->watch->families])
+        if (ip_is_v4(&records[i].address) != (family == 0))
             continue;
-        addresses[count++] = ip_from_socket(node->ai_addr);
+        if (reply.count++ == 0)
+            reply.records = &records[i];
+        reply.ttl_s = MIN(records[i].ttl_s, reply.ttl_s);
     }
-    store(family, addresses, count);
+    return reply;
 }
 
-// Returns the shortest TTL of the addresses and of the CNAME records that lead to them.
-static uint32_t chain_ttl_s(const struct ares_addrinfo *reply)
+// `records` is NULL if there was no memory for them.
+static void store_local(struct resolver_watch *watch, struct dns_record *records, uint32_t count)
 {
-    int ttl_s = INT32_MAX;
-    for (const struct ares_addrinfo_cname *alias = reply->cnames; alias; alias = alias->next)
-        ttl_s = MIN(alias->ttl, ttl_s);
-    for (const struct ares_addrinfo_node *node = reply->nodes; node; node = node->ai_next)
-        ttl_s = MIN(node->ai_ttl, ttl_s);
-    return ttl_s > 0 ? (uint32_t)ttl_s : 0;
-}
-
-static void apply_reply(struct resolver_family *family, int status,
-                        const struct ares_addrinfo *reply)
-{
-    struct resolver_watch *watch = family->watch;
-    if (status == ARES_SUCCESS || status == ARES_ENODATA || status == ARES_ENOTFOUND)
-        store_reply(family, reply ? reply->nodes : NULL);
-    else
-        family->error = resolver_status_text(status);
-
-    bool ipv4_only = watch->families[0].count > 0 && watch->families[1].count == 0;
-    if (family->error && family == &watch->families[1] && ipv4_only)
-        resolver_refresh_within(watch, BROKEN_AAAA_RETRY_S);
-    else if (family->error || (resolver_host_count(watch) == 0 && watch->in_flight == 0))
-        resolver_refresh_within(watch, RESOLVER_RETRY_S);
-    else if (family->count > 0 && reply)
-        resolver_refresh_within(watch, chain_ttl_s(reply));
-    // An empty family is otherwise refreshed together with the other one.
-}
-
-static void handle_reply(void *context, int status, int timeouts, struct ares_addrinfo *reply)
-{
-    struct resolver_family *family = context;
-    family->in_flight = false;
-    if (resolver_end_query(family->watch, status) && !family->watch->is_local)
-        apply_reply(family, status, reply);
-    if (reply)
-        ares_freeaddrinfo(reply);
+    for (int i = 0; i < RESOLVER_FAMILIES; i++) {
+        struct resolver_family *family = &watch->families[i];
+        const struct dns_reply reply = select_family(records, count, i);
+        dns_query_release(&family->query);
+        dns_query_release(&family->late);
+        record_set_clear(&family->addresses);
+        *family = (struct resolver_family){.current = reply.count > 0};
+        if (!records || !record_set_update(&family->addresses, reply.records, reply.count, 0, 0))
+            family->error = error_text(ERROR_NO_MEMORY);
+        resolver_refresh_within(watch, family->error ? RESOLVER_RETRY_S : LOCAL_TTL_S);
+    }
+    watch->is_absent = false;
+    resolver_mark_dirty(watch);
 }
 
 // Takes the addresses of both families from the text of a hosts file, if that lists `name`.
 static bool store_listed(struct resolver_watch *watch, const char *text, const char *name)
 {
-    struct ip_address address;
-    uint32_t total = 0;
-    for (const char *at = text; at && resolver_hosts_next(&at, name, &address);)
-        total++;
-    for (int i = 0; total > 0 && i < FAMILIES; i++) {
-        struct ip_address *addresses = calloc(total + 1U, sizeof(*addresses));
-        uint32_t count = 0;
-        for (const char *at = text; addresses && resolver_hosts_next(&at, name, &addresses[count]);)
-            count += ip_is_v4(&addresses[count]) == (address_families[i] == AF_INET);
-        store(&watch->families[i], addresses, count);
-    }
-    return total > 0;
+    struct dns_record record = {.name = NULL};
+    uint32_t count = 0;
+    for (const char *at = text; at && resolver_hosts_next(&at, name, &record.address);)
+        count++;
+    if (count == 0)
+        return false;
+    struct dns_record *records = calloc(count, sizeof(*records));
+    count = 0;
+    for (const char *at = text; records && resolver_hosts_next(&at, name, &record.address);)
+        records[count++] = record;
+    store_local(watch, records, records ? dns_records_sort(records, count) : 0);
+    free(records);
+    return true;
+}
+
+static bool store_numeric(struct resolver_watch *watch)
+{
+    struct dns_record record = {.name = NULL};
+    if (ip_parse(watch->name, &record.address) != ERROR_NONE)
+        return false;
+    store_local(watch, &record, 1);
+    return true;
 }
 
 bool resolver_is_localhost(const char *name)
@@ -115,61 +84,201 @@ bool resolver_is_localhost(const char *name)
     return strcasecmp(label, "localhost") == 0 || strcasecmp(label, "localhost.") == 0;
 }
 
+void resolver_host_supply(struct resolver_watch *watch, struct dns_record *records, uint32_t count)
+{
+    for (int i = 0; i < RESOLVER_FAMILIES && !watch->is_local; i++) {
+        struct resolver_family *family = &watch->families[i];
+        const struct dns_reply reply = select_family(records, count, i);
+        bool supplied =
+            reply.count > 0 && !resolver_add_answer(watch->service, &family->addresses, &reply);
+        if (supplied != family->supplied)
+            watch->due_ns = 0;
+        family->supplied = supplied;
+        if (!supplied)
+            continue;
+        dns_query_release(&family->query);
+        family->outcome = RESOLVER_FOUND;
+        resolver_mark_dirty(watch);
+    }
+    watch->resolver->pending = true;
+}
+
+// ---- The walk.
+
+// Queries the name at a position of the search list. Returns false if there is none.
+static bool visit(struct resolver_watch *watch, uint32_t position)
+{
+    char name[DNS_NAME_SIZE];
+    const char *search = watch->service ? "" : watch->resolver->search_text; // targets are absolute
+    if (!resolver_search_name(search, watch->name, position, name))
+        return false;
+    watch->position = position;
+    for (int i = 0; i < RESOLVER_FAMILIES; i++) {
+        struct resolver_family *family = &watch->families[i];
+        if (family->supplied) {
+            family->outcome = RESOLVER_FOUND;
+            resolver_refresh_within(watch, OMITTED_RETRY_S);
+            continue;
+        }
+        if (family->late && family->late_position == position) {
+            family->query = family->late;
+            family->late = NULL;
+            watch->resolver->pending = true; // it may have ended
+        } else {
+            family->query = resolver_query(watch, name, i == 0 ? DNS_A : DNS_AAAA);
+        }
+        family->outcome = family->query ? RESOLVER_WAITING : RESOLVER_FAILED;
+        family->failure = family->query ? NULL : error_text(ERROR_NO_MEMORY);
+    }
+    return true;
+}
+
+static enum resolver_outcome take_reply(struct resolver_watch *watch,
+                                        struct resolver_family *family)
+{
+    const struct dns_reply *reply = dns_query_reply(family->query, &family->failure);
+    if (!reply)
+        return RESOLVER_FAILED;
+    if (reply->empty)
+        return reply->no_such_name ? RESOLVER_NO_NAME : RESOLVER_NO_DATA;
+    if (reply->count == 0)
+        return RESOLVER_NO_ADDRESS;
+    family->origin = watch->position;
+    family->failure = resolver_add_answer(watch, &family->addresses, reply);
+    return family->failure ? RESOLVER_FAILED : RESOLVER_FOUND;
+}
+
+static bool is_empty(const struct resolver_family *family)
+{
+    return family->outcome == RESOLVER_NO_NAME || family->outcome == RESOLVER_NO_DATA;
+}
+
+// NXDOMAIN holds for all types (RFC 8020), so the walk passes a name server that fails all AAAA
+// queries. The reverse is unsafe: some send NXDOMAIN for AAAA alone (RFC 4074 section 4.2).
+static bool name_is_empty(const struct resolver_watch *watch)
+{
+    const struct resolver_family *v4 = &watch->families[0];
+    const struct resolver_family *v6 = &watch->families[1];
+    if (v4->outcome == RESOLVER_NO_NAME && v6->outcome == RESOLVER_FAILED)
+        return v6->addresses.live == 0;
+    return is_empty(v4) && is_empty(v6);
+}
+
+static bool has_outcome(const struct resolver_watch *watch, enum resolver_outcome outcome)
+{
+    return watch->families[0].outcome == outcome || watch->families[1].outcome == outcome;
+}
+
+// Applies the outcomes for the name at which the walk ends. One family may still be waiting.
+static void conclude(struct resolver_watch *watch)
+{
+    bool found = has_outcome(watch, RESOLVER_FOUND);
+    if (!found && resolver_host_awaits_reply(watch))
+        return;
+    for (int i = 0; i < RESOLVER_FAMILIES; i++) {
+        struct resolver_family *family = &watch->families[i];
+        dns_query_release(&family->late);
+        if (family->outcome == RESOLVER_WAITING)
+            continue;
+        family->current = family->outcome == RESOLVER_FOUND;
+        family->error = family->outcome == RESOLVER_FAILED ? family->failure : NULL;
+        // A failed family keeps its addresses, unless they belong to another name.
+        if (found && !family->current && (!family->error || family->origin != watch->position))
+            resolver_add_answer(watch, &family->addresses, &(struct dns_reply){.count = 0});
+        if (family->error || !found) {
+            bool ipv4_only = found && i == 1 && family->addresses.live == 0;
+            resolver_refresh_within(watch, ipv4_only ? BROKEN_AAAA_RETRY_S : RESOLVER_RETRY_S);
+        }
+    }
+    if (found || !has_outcome(watch, RESOLVER_FAILED))
+        watch->is_absent = !found;
+    resolver_mark_dirty(watch);
+}
+
+void resolver_host_poll(struct resolver_watch *watch)
+{
+    bool replied = false;
+    for (int i = 0; i < RESOLVER_FAMILIES; i++) {
+        struct resolver_family *family = &watch->families[i];
+        if (!family->query || !dns_query_has_ended(family->query))
+            continue;
+        family->outcome = take_reply(watch, family);
+        dns_query_release(&family->query);
+        replied = true;
+    }
+    if (!replied)
+        return;
+    if (name_is_empty(watch))
+        visit(watch, watch->position + 1);
+    conclude(watch);
+}
+
 void resolver_host_refresh(struct resolver_watch *watch)
 {
-    watch->is_local = store_listed(watch, watch->resolver->hosts_text, watch->name) ||
+    watch->is_local = store_numeric(watch) ||
+                      store_listed(watch, watch->resolver->hosts_text, watch->name) ||
                       (resolver_is_localhost(watch->name) &&
                        store_listed(watch, "127.0.0.1 localhost\n::1 localhost", "localhost"));
-    if (watch->is_local) {
-        watch->dirty = true;
-        resolver_refresh_within(watch, LOCAL_TTL_S);
+    if (watch->is_local)
         return;
+    for (int i = 0; i < RESOLVER_FAMILIES; i++) {
+        struct resolver_family *family = &watch->families[i];
+        family->outcome = RESOLVER_NO_NAME; // stays if the name is too long
+        if (!family->query)
+            continue;
+        // A family that is slower than the TTL of the other one must still get its reply.
+        dns_query_release(&family->late);
+        family->late = family->query;
+        family->late_position = watch->position;
+        family->query = NULL;
     }
-    bool send[FAMILIES];
-    for (int i = 0; i < FAMILIES; i++) {
-        send[i] = !watch->families[i].in_flight;
-        watch->families[i].in_flight = true;
-        watch->in_flight += send[i];
-    }
-    // Both are counted first, because c-ares may call back before it returns.
-    for (int i = 0; i < FAMILIES; i++) {
-        // Without ARES_AI_NOSORT, c-ares opens a socket per address to sort them.
-        const struct ares_addrinfo_hints hints = {.ai_family = address_families[i],
-                                                  .ai_socktype = SOCK_STREAM,
-                                                  .ai_flags = ARES_AI_NOSORT};
-        if (send[i])
-            ares_getaddrinfo(watch->resolver->channel, watch->name, NULL, &hints, handle_reply,
-                             &watch->families[i]);
-    }
+    visit(watch, 0);
+    conclude(watch);
+}
+
+// ---- The result.
+
+bool resolver_host_awaits_reply(const struct resolver_watch *watch)
+{
+    return watch->families[0].query || watch->families[1].query;
 }
 
 uint32_t resolver_host_count(const struct resolver_watch *watch)
 {
-    return watch->families[0].count + watch->families[1].count;
+    return watch->is_absent ? 0
+                            : watch->families[0].addresses.live + watch->families[1].addresses.live;
 }
 
 void resolver_host_publish(struct resolver_watch *watch)
 {
     struct resolver_result *result = &watch->result;
-    uint32_t total = resolver_host_count(watch);
-    if (!resolver_reset_result(watch, total))
-        return;
-    result->failed = true;
-    for (int i = FAMILIES - 1; i >= 0; i--) {
+    uint32_t count = MIN(resolver_host_count(watch), RESOLVER_RECORDS_MAX);
+    for (int i = 0; i < RESOLVER_FAMILIES; i++) {
         const struct resolver_family *family = &watch->families[i];
-        result->failed &= family->error || family->count == 0;
-        if (family->error)
+        result->failed &= !family->current;
+        result->sampled |= family->addresses.sampled;
+        if (family->error && !result->error[0])
             snprintf(result->error, sizeof(result->error), "%s query failed: %s",
                      i == 0 ? "A" : "AAAA", family->error);
+        for (uint32_t j = 0; j < family->addresses.count && result->count < count; j++) {
+            const struct record_set_entry *entry = &family->addresses.entries[j];
+            if (!entry->gone)
+                watch->records[result->count++] = (struct resolver_record){
+                    .address = entry->record.address, .unlisted_ns = entry->unlisted_ns};
+        }
     }
-    for (int i = 0; i < FAMILIES; i++) {
-        const struct resolver_family *family = &watch->families[i];
-        for (uint32_t j = 0; j < family->count && result->count < RESOLVER_RECORDS_MAX; j++)
-            watch->records[result->count++].address = family->addresses[j];
-    }
-    if (total > RESOLVER_RECORDS_MAX)
-        snprintf(result->error, sizeof(result->error), "only %u of %u addresses are used",
-                 RESOLVER_RECORDS_MAX, total);
-    else if (total == 0 && !result->error[0])
+    if (result->failed && !result->error[0])
         snprintf(result->error, sizeof(result->error), "the name has no A or AAAA record");
+}
+
+bool resolver_has_moved(const struct resolver_watch *watch, const struct ip_address *address)
+{
+    const struct record_set *set = &watch->families[ip_is_v4(address) ? 0 : 1].addresses;
+    for (uint32_t i = 0; i < set->count; i++) {
+        const struct record_set_entry *entry = &set->entries[i];
+        if (ip_equal(&entry->record.address, address) &&
+            (!entry->gone || entry->misses < MOVE_MISSES))
+            return false;
+    }
+    return !watch->dirty && watch->result.count > 0 && !watch->result.failed;
 }

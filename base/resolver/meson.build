@@ -1,8 +1,11 @@
 resolver_lib = static_library('resolver',
+  'client.c',
   'host.c',
   'hosts_file.c',
   'message.c',
+  'record_set.c',
   'resolver.c',
+  'search.c',
   'service.c',
   include_directories: root,
   dependencies: [base_dep, cares_dep])

@@ -1,6 +1,7 @@
-// The c-ares channel, and the schedule of all watched names.
+// The schedule of all watched names, and the files that configure their resolution.
 #include <ares.h>
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
@@ -16,51 +17,15 @@
 #define HOSTS       "/etc/hosts"
 #define TTL_MIN_S   1u
 #define TTL_MAX_S   3600u
-#define TIMEOUT_MS  2000 // that a name server always gets for a reply
 #define EVENTS_MAX  64
 #define FILES_NS    ((uint64_t)NANOSECONDS_PER_SECOND)
 // How long a partial result waits for the remaining queries of the same refresh.
 #define PARTIAL_NS (300ULL * NANOSECONDS_PER_MILLISECOND)
+// The bounds of the time between the answers that confirm a change.
+#define CONFIRM_MIN_NS (200ULL * NANOSECONDS_PER_MILLISECOND)
+#define CONFIRM_MAX_NS ((uint64_t)NANOSECONDS_PER_SECOND)
 
-// ---- The channel.
-
-static void watch_socket(void *context, ares_socket_t fd, int readable, int writable)
-{
-    const struct resolver *resolver = context;
-    struct epoll_event event = {.events = (readable ? EPOLLIN : 0U) | (writable ? EPOLLOUT : 0U),
-                                .data = {.fd = fd}};
-    if (!event.events)
-        epoll_ctl(resolver->epoll_fd, EPOLL_CTL_DEL, fd, NULL);
-    else if (epoll_ctl(resolver->epoll_fd, EPOLL_CTL_MOD, fd, &event) != 0)
-        epoll_ctl(resolver->epoll_fd, EPOLL_CTL_ADD, fd, &event);
-}
-
-// c-ares doubles the timeout with each attempt. Since 1.32 it starts as low as 250 ms for a server
-// that has been fast, and takes up to half off at random. No option turns that off, so the attempts
-// continue until the timeout has reached twice TIMEOUT_MS, wherever it has started.
-static int count_attempts(void)
-{
-    int version = 0, attempts = 1;
-    ares_version(&version);
-    for (int ms = version >= 0x012000 ? 250 : TIMEOUT_MS; ms < 2 * TIMEOUT_MS; ms *= 2)
-        attempts++;
-    return attempts;
-}
-
-// Returns a c-ares status.
-static int open_channel(struct resolver *resolver, ares_channel *channel)
-{
-    struct ares_options options = {.timeout = TIMEOUT_MS,
-                                   .tries = count_attempts(),
-                                   .lookups = (char[]){"b"}, // DNS only: see hosts_file.c
-                                   .sock_state_cb = watch_socket,
-                                   .sock_state_cb_data = resolver};
-    int mask = ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_LOOKUPS | ARES_OPT_SOCK_STATE_CB;
-#ifdef ARES_OPT_QUERY_CACHE
-    mask |= ARES_OPT_QUERY_CACHE; // with a maximum TTL of 0: the watches are the only cache
-#endif
-    return ares_init_options(channel, &options, mask);
-}
+// ---- The files.
 
 // Updates the stamp of a file. Returns true if the file has changed.
 static bool restamp(const char *path, struct resolver_stamp *stamp)
@@ -76,19 +41,52 @@ static bool restamp(const char *path, struct resolver_stamp *stamp)
     return changed;
 }
 
-// Queries in flight are abandoned: they wait for name servers that may be gone.
-static void reopen_channel(struct resolver *resolver)
+static void cancel_queries(struct resolver_watch *watch)
 {
-    ares_channel channel = NULL;
-    int status = open_channel(resolver, &channel);
-    if (status != ARES_SUCCESS) {
-        log_warning("cannot load " RESOLV_CONF ": keeping the previous name servers",
-                    LOG_STRING("why", ares_strerror(status)));
-        return;
+    dns_query_release(&watch->query);
+    for (int i = 0; i < RESOLVER_FAMILIES; i++) {
+        dns_query_release(&watch->families[i].query);
+        dns_query_release(&watch->families[i].late);
     }
-    ares_destroy(resolver->channel);
-    resolver->channel = channel;
+}
+
+// Abandons the queries in flight, whose name servers may be gone. Returns an error, or NULL.
+static const char *load_resolv_conf(struct resolver *resolver)
+{
+    char *text = resolver_search_load(RESOLV_CONF);
+    if (!text)
+        return strerror(errno);
+    struct dns_client *client = NULL;
+    int status = dns_client_create(resolver->epoll_fd, &client);
+    if (status != ARES_SUCCESS) {
+        free(text);
+        return ares_strerror(status);
+    }
+    for (struct resolver_watch *watch = resolver->watches; watch; watch = watch->next)
+        cancel_queries(watch);
+    dns_client_destroy(resolver->client);
+    resolver->client = client;
+    free(resolver->search_text);
+    resolver->search_text = text;
+    return NULL;
+}
+
+// Returns true if a changed file was loaded. After an error, the next call tries again.
+static bool follow_resolv_conf(struct resolver *resolver)
+{
+    struct resolver_stamp stamp = resolver->resolv_conf;
+    if (!restamp(RESOLV_CONF, &stamp))
+        return false;
+    const char *error = load_resolv_conf(resolver);
+    if (error && !resolver->load_failed)
+        log_warning("cannot load " RESOLV_CONF ": keeping the previous name servers",
+                    LOG_STRING("why", error));
+    resolver->load_failed = error != NULL;
+    if (error)
+        return false;
+    resolver->resolv_conf = stamp;
     log_info("reloaded " RESOLV_CONF);
+    return true;
 }
 
 // Returns true if the text has changed. After an error, the previous one stays until the next call.
@@ -109,9 +107,7 @@ static bool follow_hosts(struct resolver *resolver)
 static void follow_files(struct resolver *resolver)
 {
     resolver->files_ns = resolver->now_ns + FILES_NS;
-    bool changed = restamp(RESOLV_CONF, &resolver->resolv_conf);
-    if (changed)
-        reopen_channel(resolver);
+    bool changed = follow_resolv_conf(resolver);
     changed |= follow_hosts(resolver);
     for (struct resolver_watch *watch = resolver->watches; changed && watch; watch = watch->next)
         watch->due_ns = 0;
@@ -127,25 +123,27 @@ enum error resolver_create(struct resolver **resolver, char *errbuf, size_t errb
     created->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     created->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     restamp(RESOLV_CONF, &created->resolv_conf);
-    int status = ares_library_init(ARES_LIB_INIT_ALL);
-    if (status == ARES_SUCCESS)
-        status = open_channel(created, &created->channel);
-    if (status != ARES_SUCCESS || created->epoll_fd < 0 || created->wake_fd < 0) {
+    struct epoll_event event = {.events = EPOLLIN, .data = {.fd = created->wake_fd}};
+    const char *error = epoll_ctl(created->epoll_fd, EPOLL_CTL_ADD, created->wake_fd, &event) == 0
+                            ? load_resolv_conf(created)
+                            : "no file descriptor";
+    if (error) {
         resolver_destroy(created);
         return error_explain(errbuf, errbuf_size, ERROR_SYSTEM,
                              "cannot start the DNS resolver: %s: check " RESOLV_CONF
                              " and the limit of open files",
-                             status ? ares_strerror(status) : "no file descriptor");
+                             error);
     }
-    watch_socket(created, created->wake_fd, true, false);
     *resolver = created;
     return ERROR_NONE;
 }
 
 static void free_watch(struct resolver_watch *watch)
 {
-    free(watch->families[0].addresses);
-    free(watch->families[1].addresses);
+    cancel_queries(watch);
+    record_set_clear(&watch->families[0].addresses);
+    record_set_clear(&watch->families[1].addresses);
+    record_set_clear(&watch->srv_records);
     free(watch->targets);
     free(watch->records);
     free(watch);
@@ -155,14 +153,13 @@ void resolver_destroy(struct resolver *resolver)
 {
     if (!resolver)
         return;
-    if (resolver->channel)
-        ares_destroy(resolver->channel); // calls back into the watches
-    ares_library_cleanup();
     while (resolver->watches) {
         struct resolver_watch *watch = resolver->watches;
         resolver->watches = watch->next;
         free_watch(watch);
     }
+    dns_client_destroy(resolver->client);
+    free(resolver->search_text);
     close(resolver->epoll_fd);
     close(resolver->wake_fd);
     free(resolver->hosts_text);
@@ -191,7 +188,6 @@ struct resolver_watch *resolver_watch(struct resolver *resolver, enum resolver_k
     memcpy(watch->name, name, size);
     watch->resolver = resolver;
     watch->kind = kind;
-    watch->families[0].watch = watch->families[1].watch = watch;
     watch->next = resolver->watches;
     resolver->watches = watch;
     resolver->files_ns = 0; // the name may just have been added to /etc/hosts
@@ -215,6 +211,11 @@ const struct resolver_result *resolver_result(const struct resolver_watch *watch
     return &watch->result;
 }
 
+void resolver_want_all(struct resolver_watch *watch, uint64_t delay_ns)
+{
+    watch->delay_ns = delay_ns;
+}
+
 void resolver_refresh_within(struct resolver_watch *watch, uint32_t ttl_s)
 {
     uint64_t seconds = ttl_s < TTL_MIN_S ? TTL_MIN_S : min_u64(ttl_s, TTL_MAX_S);
@@ -222,35 +223,39 @@ void resolver_refresh_within(struct resolver_watch *watch, uint32_t ttl_s)
         min_u64(watch->due_ns, watch->resolver->now_ns + seconds * NANOSECONDS_PER_SECOND);
 }
 
-bool resolver_end_query(struct resolver_watch *watch, int status)
+const char *resolver_add_answer(struct resolver_watch *watch, struct record_set *set,
+                                const struct dns_reply *reply)
 {
-    bool wanted = !watch->released && status != ARES_EDESTRUCTION;
-    watch->in_flight--;
-    watch->dirty |= wanted;
-    watch->resolver->pending = true;
-    return wanted;
+    uint64_t now_ns = watch->resolver->now_ns;
+    if (!record_set_update(set, reply->records, reply->count, reply->ttl_s, now_ns))
+        return error_text(ERROR_NO_MEMORY);
+    if (reply->count > 0)
+        resolver_refresh_within(watch, reply->ttl_s);
+    // Only a second answer can show that a pool's first one was a sample.
+    bool in_doubt =
+        set->live > set->listed || (watch->delay_ns && set->listed && set->agreeing < 2);
+    bool cached = set->answered_ns != now_ns && reply->ttl_s < set->ttl_s;
+    if (in_doubt && !cached) {
+        uint64_t wait_ns =
+            watch->delay_ns ? watch->delay_ns / record_set_misses_needed(set) : CONFIRM_MAX_NS;
+        wait_ns = wait_ns < CONFIRM_MIN_NS ? CONFIRM_MIN_NS : min_u64(wait_ns, CONFIRM_MAX_NS);
+        watch->due_ns = min_u64(watch->due_ns, watch->began_ns + wait_ns);
+    }
+    return NULL;
 }
 
-const char *resolver_status_text(int status)
+struct dns_query *resolver_query(const struct resolver_watch *watch, const char *name,
+                                 enum dns_type type)
 {
-    // c-ares 1.18 also reports SERVFAIL and REFUSED from all servers as a refused connection.
-    return status == ARES_ECONNREFUSED ? "name servers are unreachable or returned an error"
-                                       : ares_strerror(status);
+    return dns_query_start(watch->resolver->client, name, type,
+                           watch->delay_ns ? DNS_TCP : DNS_UDP_EDNS);
 }
 
-bool resolver_reset_result(struct resolver_watch *watch, uint32_t count)
+void resolver_mark_dirty(struct resolver_watch *watch)
 {
-    struct resolver_record *records = calloc(count + 1U, sizeof(*records));
-    if (!records)
-        return false;
-    free(watch->records);
-    watch->records = records;
-    watch->result =
-        (struct resolver_result){.version = watch->result.version + 1, .records = records};
-    watch->dirty = false;
-    if (watch->service)
-        watch->service->dirty = true;
-    return true;
+    if (!watch->dirty)
+        watch->dirty_ns = watch->resolver->now_ns;
+    watch->dirty = true;
 }
 
 // ---- The turn.
@@ -265,18 +270,15 @@ static void process_sockets(struct resolver *resolver)
         if (fd == resolver->wake_fd)
             eventfd_read(fd, &wakeups);
         else
-            ares_process_fd(resolver->channel,
-                            events[i].events & ~(uint32_t)EPOLLOUT ? fd : ARES_SOCKET_BAD,
-                            events[i].events & EPOLLOUT ? fd : ARES_SOCKET_BAD);
+            dns_client_process(resolver->client, fd, events[i].events);
     }
-    ares_process_fd(resolver->channel, ARES_SOCKET_BAD, ARES_SOCKET_BAD); // timeouts
 }
 
 static void free_released(struct resolver *resolver)
 {
     for (struct resolver_watch **link = &resolver->watches; *link;) {
         struct resolver_watch *watch = *link;
-        if (watch->released && watch->in_flight == 0) {
+        if (watch->released) {
             *link = watch->next;
             free_watch(watch);
         } else {
@@ -285,14 +287,23 @@ static void free_released(struct resolver *resolver)
     }
 }
 
-static void refresh(struct resolver_watch *watch, uint64_t now_ns)
+static void refresh(struct resolver_watch *watch)
 {
     watch->due_ns = UINT64_MAX; // each query schedules the next refresh when it ends
-    watch->began_ns = now_ns;
+    watch->began_ns = watch->resolver->now_ns;
     if (watch->kind == RESOLVER_HOST)
         resolver_host_refresh(watch);
     else
         resolver_service_refresh(watch);
+}
+
+static bool same_host_result(const struct resolver_result *a, const struct resolver_result *b)
+{
+    bool same = a->count == b->count && a->failed == b->failed && strcmp(a->error, b->error) == 0;
+    for (uint32_t i = 0; same && i < a->count; i++)
+        same = ip_equal(&a->records[i].address, &b->records[i].address) &&
+               a->records[i].unlisted_ns == b->records[i].unlisted_ns;
+    return same;
 }
 
 // Publishes the replies received so far, unless more are about to arrive. Returns the time at which
@@ -300,18 +311,35 @@ static void refresh(struct resolver_watch *watch, uint64_t now_ns)
 static uint64_t publish(struct resolver_watch *watch, uint64_t now_ns)
 {
     bool host = watch->kind == RESOLVER_HOST;
-    if (host ? watch->in_flight > 0 : resolver_service_awaits_targets(watch)) {
-        if ((host ? resolver_host_count(watch) : resolver_service_count(watch)) == 0)
+    uint32_t total = host ? resolver_host_count(watch) : resolver_service_count(watch);
+    if (host ? resolver_host_awaits_reply(watch) : resolver_service_awaits_targets(watch)) {
+        if (total == 0)
             return UINT64_MAX;
         // A service waits longer, because its targets may themselves be waiting.
-        uint64_t deadline_ns = watch->began_ns + (host ? PARTIAL_NS : 2 * PARTIAL_NS);
+        uint64_t deadline_ns = watch->dirty_ns + (host ? PARTIAL_NS : 2 * PARTIAL_NS);
         if (now_ns < deadline_ns)
             return deadline_ns;
     }
+    struct resolver_record *records =
+        calloc(MIN(total, RESOLVER_RECORDS_MAX) + 1U, sizeof(*records));
+    if (!records)
+        return now_ns + PARTIAL_NS;
+    const struct resolver_result old = watch->result;
+    struct resolver_record *old_records = watch->records;
+    watch->records = records;
+    watch->result =
+        (struct resolver_result){.version = old.version + 1, .records = records, .failed = true};
+    watch->dirty = false;
     if (host)
         resolver_host_publish(watch);
     else
         resolver_service_publish(watch);
+    if (total > RESOLVER_RECORDS_MAX && !watch->result.failed)
+        snprintf(watch->result.error, RESOLVER_ERROR_SIZE, "only %u of %u addresses are used",
+                 RESOLVER_RECORDS_MAX, total);
+    if (watch->service && !same_host_result(&old, &watch->result))
+        resolver_mark_dirty(watch->service);
+    free(old_records);
     return UINT64_MAX;
 }
 
@@ -320,8 +348,12 @@ static void serve_watches(struct resolver *resolver, enum resolver_kind kind)
     for (struct resolver_watch *watch = resolver->watches; watch; watch = watch->next) {
         if (watch->kind != kind || watch->released)
             continue;
+        if (kind == RESOLVER_HOST)
+            resolver_host_poll(watch);
+        else
+            resolver_service_poll(watch);
         if (resolver->now_ns >= watch->due_ns)
-            refresh(watch, resolver->now_ns);
+            refresh(watch);
         if (watch->dirty)
             resolver->pass_ns = min_u64(resolver->pass_ns, publish(watch, resolver->now_ns));
         resolver->pass_ns = min_u64(resolver->pass_ns, watch->due_ns);
@@ -334,21 +366,16 @@ uint64_t resolver_turn(struct resolver *resolver, uint64_t now_ns)
     process_sockets(resolver);
     if (resolver->watches && now_ns >= resolver->files_ns)
         follow_files(resolver);
+    uint64_t due_ns = dns_client_turn(resolver->client, now_ns, &resolver->pending);
     if (resolver->pending || now_ns >= resolver->pass_ns) {
         resolver->pending = false;
         resolver->pass_ns = UINT64_MAX;
         free_released(resolver);
         serve_watches(resolver, RESOLVER_HOST);
         serve_watches(resolver, RESOLVER_SERVICE); // built from the results of hosts
+        due_ns = dns_client_turn(resolver->client, now_ns, &resolver->pending);
     }
-    if (!resolver->watches)
-        return UINT64_MAX;
-    uint64_t due_ns = min_u64(resolver->pass_ns, resolver->files_ns);
-    struct timeval left;
-    if (resolver->pending)
-        return now_ns;
-    if (ares_timeout(resolver->channel, NULL, &left))
-        due_ns = min_u64(due_ns, now_ns + (uint64_t)left.tv_sec * NANOSECONDS_PER_SECOND +
-                                     (uint64_t)left.tv_usec * NANOSECONDS_PER_MICROSECOND);
-    return due_ns;
+    if (resolver->watches)
+        due_ns = min_u64(due_ns, min_u64(resolver->pass_ns, resolver->files_ns));
+    return resolver->pending ? now_ns : due_ns;
 }

@@ -4,10 +4,12 @@
 //  - A name is resolved again when the shortest TTL in its CNAME chain expires.
 //  - Each query (A, AAAA, SRV, and each SRV target) succeeds or fails on its own. A failed query
 //    keeps its previous records and does not delay the others.
+//  - One answer may be only a sample, so a record stays until several answers lack it.
 //  - /etc/hosts takes precedence over DNS. Changes to it and to /etc/resolv.conf apply within a
 //    second.
 //
-// No function blocks. A resolver belongs to one thread, and the caller supplies the time.
+// No function blocks. A resolver belongs to one thread, and the caller supplies the time. It must
+// ignore SIGPIPE.
 #pragma once
 
 #include <stdbool.h>
@@ -17,7 +19,6 @@
 #include "base/wire/ip.h"
 
 #define RESOLVER_RECORDS_MAX 4096u // per watched name
-#define RESOLVER_TARGETS_MAX 256u  // per SRV record set
 #define RESOLVER_ERROR_SIZE  192u
 
 struct resolver;
@@ -30,9 +31,10 @@ enum resolver_kind {
 
 struct resolver_record {
     struct ip_address address;
-    uint16_t port;   // SRV port; 0 for a host
-    uint16_t weight; // SRV weight; 0 for a host
-    uint16_t rank;   // number of distinct SRV priorities that are preferred to this record's
+    uint16_t port;        // SRV port; 0 for a host
+    uint16_t weight;      // SRV weight; 0 for a host
+    uint16_t rank;        // number of distinct SRV priorities that are preferred to this record's
+    uint64_t unlisted_ns; // since when the answers lack it; 0 if the last one lists it
 };
 
 struct resolver_result {
@@ -41,6 +43,7 @@ struct resolver_result {
     const struct resolver_record *records;
     uint32_t count;
     bool failed;                     // no record is current: `records` is empty or all stale
+    bool sampled;                    // each answer seems to have only some of the records
     char error[RESOLVER_ERROR_SIZE]; // why some or all records are missing or stale; else empty
 };
 
@@ -64,7 +67,14 @@ struct resolver_watch *resolver_watch(struct resolver *resolver, enum resolver_k
 // Stops following a name. Accepts NULL.
 void resolver_unwatch(struct resolver_watch *watch);
 
+// For a name that lists a whole pool. Its queries prefer TCP, and are repeated often enough to
+// confirm within `delay_ns` that a record has left.
+void resolver_want_all(struct resolver_watch *watch, uint64_t delay_ns);
+
 const struct resolver_result *resolver_result(const struct resolver_watch *watch);
+// Returns true if the name resolves, but no longer to `address`. A long-lived connection to that
+// address should then finish its work and move.
+bool resolver_has_moved(const struct resolver_watch *watch, const struct ip_address *address);
 
 // Returns true for `localhost` and its subdomains, which never reach DNS (RFC 6761 section 6.3).
 bool resolver_is_localhost(const char *name);

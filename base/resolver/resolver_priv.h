@@ -1,28 +1,43 @@
-// Resolver internals: resolver.c owns the c-ares channel and the schedule, host.c handles A and
-// AAAA, service.c handles SRV, and message.c reads TTLs that c-ares does not expose.
+// Resolver internals: resolver.c owns the schedule, host.c handles A and AAAA, and service.c
+// handles SRV.
 #pragma once
 
-#include "base/bytes/span.h"
+#include "base/resolver/client.h"
 #include "base/resolver/resolver.h"
 
-#define RESOLVER_RETRY_S 2u // after a failed query or an empty result
+#define RESOLVER_RETRY_S  2u // after a failed query or an empty result
+#define RESOLVER_FAMILIES 2  // IPv4, IPv6
 
-struct ares_channeldata;
+// What a family has learned about the current name of the search list.
+enum resolver_outcome {
+    RESOLVER_WAITING,
+    RESOLVER_FOUND,
+    RESOLVER_NO_NAME,
+    RESOLVER_NO_DATA,
+    RESOLVER_NO_ADDRESS, // which, unlike the two above, ends the search
+    RESOLVER_FAILED,
+};
 
-// The A or the AAAA query of a host.
+// The A or the AAAA records of a host.
 struct resolver_family {
-    struct resolver_watch *watch;
-    struct ip_address *addresses; // owned, sorted; from the last successful query
-    uint32_t count;
-    const char *error; // of the last query; NULL if it succeeded
-    bool in_flight;
+    struct record_set addresses;
+    uint32_t origin;         // their name's position in the search list
+    struct dns_query *query; // owned, or NULL
+    struct dns_query *late;  // owned, or NULL; unanswered in the previous walk
+    uint32_t late_position;
+    enum resolver_outcome outcome;
+    const char *failure; // for RESOLVER_FAILED
+    const char *error;   // to report; NULL if the last walk succeeded
+    bool current;        // the last walk has found addresses
+    bool supplied;       // the addresses come with the SRV records
 };
 
 struct resolver_target {
     struct resolver_watch *host; // owned
     uint16_t port;
     uint16_t weight;
-    uint16_t rank;
+    uint16_t priority;
+    uint64_t unlisted_ns;
 };
 
 struct resolver_watch {
@@ -30,20 +45,24 @@ struct resolver_watch {
     struct resolver_watch *next;
     struct resolver_watch *service; // that has this host as a target, or NULL
     enum resolver_kind kind;
-    bool released;      // freed as soon as no query is in flight
-    bool dirty;         // a reply is not in `result` yet
-    uint32_t in_flight; // queries
-    uint64_t began_ns;  // start of the latest refresh
-    uint64_t due_ns;    // start of the next refresh
+    bool released;     // freed in the next pass
+    bool dirty;        // a reply is not in `result` yet
+    uint64_t dirty_ns; // since when
+    uint64_t began_ns; // start of the latest refresh
+    uint64_t due_ns;   // start of the next refresh
+    uint64_t delay_ns; // of resolver_want_all(), or 0
     struct resolver_result result;
     struct resolver_record *records; // owned; the storage of result.records
 
-    struct resolver_family families[2]; // of a host: IPv4, IPv6
-    bool is_local;                      // the host's addresses do not come from DNS
+    struct resolver_family families[RESOLVER_FAMILIES]; // of a host
+    uint32_t position;                                  // in the search list
+    bool is_local;                                      // the host's addresses do not come from DNS
+    bool is_absent;                                     // no name of the search list has an address
 
-    struct resolver_target *targets; // of a service; owned
+    struct dns_query *query; // of a service; owned, or NULL
+    struct record_set srv_records;
+    struct resolver_target *targets; // owned; by priority
     uint32_t target_count;
-    bool truncated;    // the SRV record set has more than RESOLVER_TARGETS_MAX targets
     const char *error; // of the last SRV query; NULL if it succeeded
 
     char name[];
@@ -58,8 +77,8 @@ struct resolver_stamp {
 };
 
 struct resolver {
-    struct ares_channeldata *channel;
-    int epoll_fd; // watches wake_fd and the sockets of c-ares
+    struct dns_client *client; // owned
+    int epoll_fd;              // watches wake_fd and the sockets of c-ares
     int wake_fd;
     struct resolver_watch *watches;
     uint64_t now_ns;
@@ -67,23 +86,33 @@ struct resolver {
     uint64_t pass_ns;  // time of the next pass otherwise
     uint64_t files_ns; // time of the next look at the files
     struct resolver_stamp resolv_conf, hosts;
-    char *hosts_text; // owned, or NULL
+    bool load_failed;  // of a changed resolv.conf
+    char *search_text; // owned
+    char *hosts_text;  // owned, or NULL
 };
 
 // Schedules a refresh in `ttl_s` seconds, unless one is due earlier.
 void resolver_refresh_within(struct resolver_watch *watch, uint32_t ttl_s);
-// Accounts for the end of a query. Returns false if its reply is to be ignored.
-bool resolver_end_query(struct resolver_watch *watch, int status);
-// Describes a c-ares status.
-const char *resolver_status_text(int status);
-// Makes room for `count` records and empties the result. Returns false if out of memory.
-bool resolver_reset_result(struct resolver_watch *watch, uint32_t count);
+// Adds an answer to `set`, and schedules the next refresh of `watch`. Returns an error, or NULL.
+const char *resolver_add_answer(struct resolver_watch *watch, struct record_set *set,
+                                const struct dns_reply *reply);
+// Returns NULL if out of memory.
+struct dns_query *resolver_query(const struct resolver_watch *watch, const char *name,
+                                 enum dns_type type);
+void resolver_mark_dirty(struct resolver_watch *watch);
 
+// For both kinds, refresh() starts the queries, poll() takes their replies, and publish() fills an
+// empty result.
 void resolver_host_refresh(struct resolver_watch *watch);
+void resolver_host_poll(struct resolver_watch *watch);
+// Gives an SRV target its addresses from the additional section, which may be none.
+void resolver_host_supply(struct resolver_watch *watch, struct dns_record *records, uint32_t count);
+bool resolver_host_awaits_reply(const struct resolver_watch *watch);
 uint32_t resolver_host_count(const struct resolver_watch *watch);
 void resolver_host_publish(struct resolver_watch *watch);
 
 void resolver_service_refresh(struct resolver_watch *watch);
+void resolver_service_poll(struct resolver_watch *watch);
 uint32_t resolver_service_count(const struct resolver_watch *watch);
 bool resolver_service_awaits_targets(const struct resolver_watch *watch);
 void resolver_service_publish(struct resolver_watch *watch);
@@ -92,6 +121,9 @@ void resolver_service_release_targets(struct resolver_watch *watch);
 // Finds the next address of `name` in the text of a hosts file, and moves `*text` past its line.
 bool resolver_hosts_next(const char **text, const char *name, struct ip_address *address);
 
-// Returns the shortest TTL in the answer section of a DNS message, or 0 if the section is empty or
-// malformed.
-uint32_t resolver_message_ttl_s(struct span message);
+// Returns the text of a resolv.conf, with lines for the host's own domain and for the environment.
+// The caller frees it. Returns NULL and sets errno if the file cannot be read at present.
+char *resolver_search_load(const char *path);
+// Writes the name to try at `position` of the search for `name`. Returns false after the last one.
+bool resolver_search_name(const char *text, const char *name, uint32_t position,
+                          char out[static DNS_NAME_SIZE]);

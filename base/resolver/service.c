@@ -1,128 +1,129 @@
 // The records of a service (RFC 2782). Each SRV target is a watched host with its own TTL and its
 // own failures.
-#include <ares.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 
 #include "base/resolver/resolver_priv.h"
 
-#define CLASS_IN 1
-#define TYPE_SRV 33
-
-static void release_targets(struct resolver_target *targets, uint32_t count)
-{
-    for (uint32_t i = 0; i < count; i++)
-        resolver_unwatch(targets[i].host);
-    free(targets);
-}
-
 void resolver_service_release_targets(struct resolver_watch *watch)
 {
-    release_targets(watch->targets, watch->target_count);
+    for (uint32_t i = 0; i < watch->target_count; i++)
+        resolver_unwatch(watch->targets[i].host);
+    free(watch->targets);
     watch->targets = NULL;
     watch->target_count = 0;
 }
 
-// Returns a watch for a target: the previous one with its addresses, if there is one.
-static struct resolver_watch *take_host(struct resolver_watch *watch, const char *name)
+static int compare_names(const void *left, const void *right)
 {
-    for (uint32_t i = 0; i < watch->target_count; i++) {
-        struct resolver_watch *host = watch->targets[i].host;
-        if (host && strcasecmp(host->name, name) == 0) {
-            watch->targets[i].host = NULL;
-            return host;
-        }
+    const struct resolver_target *a = left;
+    const struct resolver_target *b = right;
+    int order = strcasecmp(a->host->name, b->host->name);
+    return order ? order : a->port - b->port;
+}
+
+// The order is total, so that a truncated result does not depend on the order of the reply.
+static int compare_priorities(const void *left, const void *right)
+{
+    const struct resolver_target *a = left;
+    const struct resolver_target *b = right;
+    return a->priority != b->priority ? a->priority - b->priority : compare_names(a, b);
+}
+
+// Returns a watch for a target: the previous one with its addresses, if there is one. The calls and
+// the previous targets are in the order of their names, and `*next` keeps the position.
+static struct resolver_watch *take_host(struct resolver_watch *watch, const char *name,
+                                        uint32_t *next)
+{
+    while (*next < watch->target_count && strcasecmp(watch->targets[*next].host->name, name) < 0)
+        (*next)++;
+    struct resolver_watch *host = *next < watch->target_count ? watch->targets[*next].host : NULL;
+    if (host && strcasecmp(host->name, name) == 0) {
+        watch->targets[(*next)++].host = NULL;
+        return host;
     }
-    struct resolver_watch *host = resolver_watch(watch->resolver, RESOLVER_HOST, name);
+    host = resolver_watch(watch->resolver, RESOLVER_HOST, name);
     if (host)
         host->service = watch;
     return host;
 }
 
-// The order is total, so that a truncated set does not depend on the order of the reply.
-static int compare_records(const void *left, const void *right)
+// `*next` keeps the position in the additional section, as above.
+static void supply_addresses(struct resolver_watch *host, const struct dns_reply *reply,
+                             uint32_t *next)
 {
-    const struct ares_srv_reply *a = left;
-    const struct ares_srv_reply *b = right;
-    if (a->priority != b->priority)
-        return a->priority - b->priority;
-    int order = strcasecmp(a->host, b->host);
-    return order ? order : a->port - b->port;
+    while (*next < reply->additional_count &&
+           strcasecmp(reply->additional[*next].name, host->name) < 0)
+        (*next)++;
+    uint32_t end = *next;
+    while (end < reply->additional_count &&
+           strcasecmp(reply->additional[end].name, host->name) == 0)
+        end++;
+    resolver_host_supply(host, end > *next ? &reply->additional[*next] : NULL, end - *next);
 }
 
-// Copies the usable records in order of priority. Returns NULL if out of memory.
-static struct ares_srv_reply *sort_records(const struct ares_srv_reply *list, uint32_t *count)
+// Returns false if out of memory.
+static bool replace_targets(struct resolver_watch *watch, const struct dns_reply *reply)
 {
-    size_t capacity = 1;
-    for (const struct ares_srv_reply *record = list; record; record = record->next)
-        capacity++;
-    struct ares_srv_reply *sorted = calloc(capacity, sizeof(*sorted));
-    if (!sorted)
-        return NULL;
-    *count = 0;
-    for (const struct ares_srv_reply *record = list; record; record = record->next) {
-        // A target of "." means that the service is not available.
-        if (record->host[0] && strcmp(record->host, ".") != 0)
-            sorted[(*count)++] = *record;
-    }
-    qsort(sorted, *count, sizeof(*sorted), compare_records);
-    return sorted;
-}
-
-// Returns a c-ares status.
-static int replace_targets(struct resolver_watch *watch, const struct ares_srv_reply *list)
-{
+    const struct record_set *set = &watch->srv_records;
+    struct resolver_target *targets = calloc(set->live + 1U, sizeof(*targets));
+    if (!targets)
+        return false;
+    if (watch->target_count > 0)
+        qsort(watch->targets, watch->target_count, sizeof(*targets), compare_names);
     uint32_t count = 0;
-    struct ares_srv_reply *sorted = sort_records(list, &count);
-    struct resolver_target *targets = sorted ? calloc(count + 1U, sizeof(*targets)) : NULL;
-    if (!targets) {
-        free(sorted);
-        return ARES_ENOMEM;
+    for (uint32_t i = 0, previous = 0, additional = 0; i < set->count; i++) {
+        const struct record_set_entry *entry = &set->entries[i];
+        struct resolver_watch *host =
+            entry->gone ? NULL : take_host(watch, entry->record.name, &previous);
+        if (!host)
+            continue;
+        if (entry->misses == 0)
+            supply_addresses(host, reply, &additional);
+        targets[count++] = (struct resolver_target){.host = host,
+                                                    .port = entry->record.port,
+                                                    .weight = entry->record.weight,
+                                                    .priority = entry->record.priority,
+                                                    .unlisted_ns = entry->unlisted_ns};
     }
-    uint32_t used = 0;
-    uint16_t rank = 0;
-    for (uint32_t i = 0; i < count && i < RESOLVER_TARGETS_MAX; i++) {
-        if (i > 0 && sorted[i].priority != sorted[i - 1].priority)
-            rank++;
-        targets[used] = (struct resolver_target){.host = take_host(watch, sorted[i].host),
-                                                 .port = sorted[i].port,
-                                                 .weight = sorted[i].weight,
-                                                 .rank = rank};
-        used += targets[used].host != NULL;
-    }
-    free(sorted);
-    release_targets(watch->targets, watch->target_count);
+    qsort(targets, count, sizeof(*targets), compare_priorities);
+    resolver_service_release_targets(watch);
     watch->targets = targets;
-    watch->target_count = used;
-    watch->truncated = count > RESOLVER_TARGETS_MAX;
-    return ARES_SUCCESS;
+    watch->target_count = count;
+    return count == set->live;
 }
 
-static void handle_reply(void *context, int status, int timeouts, unsigned char *message, int size)
+// Returns an error, or NULL.
+static const char *take_reply(struct resolver_watch *watch)
 {
-    struct resolver_watch *watch = context;
-    struct ares_srv_reply *list = NULL;
-    if (!resolver_end_query(watch, status))
+    const char *error = NULL;
+    const struct dns_reply *reply = dns_query_reply(watch->query, &error);
+    if (!reply)
+        return error;
+    if (reply->count == 0)
+        return reply->no_such_name ? "the name does not exist" : "no record names a target";
+    error = resolver_add_answer(watch, &watch->srv_records, reply);
+    return error || replace_targets(watch, reply) ? error : error_text(ERROR_NO_MEMORY);
+}
+
+void resolver_service_poll(struct resolver_watch *watch)
+{
+    if (!watch->query || !dns_query_has_ended(watch->query))
         return;
-    if (status == ARES_SUCCESS)
-        status = ares_parse_srv_reply(message, size, &list);
-    if (status == ARES_SUCCESS)
-        status = replace_targets(watch, list);
-    if (list)
-        ares_free_data(list);
-    watch->error = status == ARES_SUCCESS ? NULL : resolver_status_text(status);
-    resolver_refresh_within(watch, watch->error || watch->target_count == 0
-                                       ? RESOLVER_RETRY_S
-                                       : resolver_message_ttl_s(span_of(message, (size_t)size)));
+    watch->error = take_reply(watch);
+    dns_query_release(&watch->query);
+    if (watch->error)
+        resolver_refresh_within(watch, RESOLVER_RETRY_S);
+    resolver_mark_dirty(watch);
 }
 
 void resolver_service_refresh(struct resolver_watch *watch)
 {
-    if (watch->in_flight > 0)
-        return;
-    watch->in_flight++;
-    ares_query(watch->resolver->channel, watch->name, CLASS_IN, TYPE_SRV, handle_reply, watch);
+    if (!watch->query)
+        watch->query = resolver_query(watch, watch->name, DNS_SRV);
+    if (!watch->query)
+        resolver_refresh_within(watch, RESOLVER_RETRY_S);
 }
 
 uint32_t resolver_service_count(const struct resolver_watch *watch)
@@ -142,18 +143,21 @@ bool resolver_service_awaits_targets(const struct resolver_watch *watch)
     return false;
 }
 
-static void add_target(struct resolver_watch *watch, const struct resolver_target *target)
+static void add_target(struct resolver_watch *watch, const struct resolver_target *target,
+                       uint16_t rank)
 {
     struct resolver_result *result = &watch->result;
     const struct resolver_result *host = &target->host->result;
     for (uint32_t i = 0; i < host->count && result->count < RESOLVER_RECORDS_MAX; i++)
-        watch->records[result->count++] =
-            (struct resolver_record){.address = host->records[i].address,
-                                     .port = target->port,
-                                     .weight = target->weight,
-                                     .rank = target->rank};
+        watch->records[result->count++] = (struct resolver_record){
+            .address = host->records[i].address,
+            .port = target->port,
+            .weight = target->weight,
+            .rank = rank,
+            .unlisted_ns =
+                target->unlisted_ns ? target->unlisted_ns : host->records[i].unlisted_ns};
     result->failed &= host->failed || host->count == 0;
-    if (host->error[0] && !result->error[0])
+    if (host->error[0] && !result->error[0] && !target->unlisted_ns)
         snprintf(result->error, sizeof(result->error), "target %.80s: %.100s", target->host->name,
                  host->error);
 }
@@ -161,19 +165,14 @@ static void add_target(struct resolver_watch *watch, const struct resolver_targe
 void resolver_service_publish(struct resolver_watch *watch)
 {
     struct resolver_result *result = &watch->result;
-    uint32_t total = resolver_service_count(watch);
-    if (!resolver_reset_result(watch, MIN(total, RESOLVER_RECORDS_MAX)))
-        return;
-    result->failed = true;
-    for (uint32_t i = 0; i < watch->target_count; i++)
-        add_target(watch, &watch->targets[i]);
+    uint16_t rank = 0;
+    for (uint32_t i = 0; i < watch->target_count; i++) {
+        if (i > 0 && watch->targets[i].priority != watch->targets[i - 1].priority)
+            rank++;
+        add_target(watch, &watch->targets[i], rank);
+    }
+    result->sampled = watch->srv_records.sampled;
     result->failed |= watch->error != NULL;
     if (watch->error)
         snprintf(result->error, sizeof(result->error), "SRV query failed: %s", watch->error);
-    else if (watch->target_count == 0)
-        snprintf(result->error, sizeof(result->error), "the SRV records name no target");
-    else if (watch->truncated || total > RESOLVER_RECORDS_MAX)
-        snprintf(result->error, sizeof(result->error),
-                 "only the first %u targets and %u addresses are used", RESOLVER_TARGETS_MAX,
-                 RESOLVER_RECORDS_MAX);
 }

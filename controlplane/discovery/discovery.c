@@ -77,6 +77,7 @@ static void apply_list(struct source *source, struct source_list *list)
     source->heard = true;
     if (merge_hear(&source->merge, list->found, list->count, source->discovery->now_ns))
         tell_change(source);
+    source_note_doubts(source);
     snprintf(source->why, sizeof(source->why), "%s", list->error);
     if (source->merge.alarmed && !alarmed)
         tell_alarm(source);
@@ -156,6 +157,8 @@ static enum error want(struct discovery *discovery, const char *of,
     source->wanted = true;
     merge_set_limits(&source->merge, where->hold_ns ? where->hold_ns : HOLD_NS,
                      where->alarm ? where->alarm : ALARM);
+    if (source->watch)
+        resolver_want_all(source->watch, source->merge.hold_ns);
     return ERROR_NONE;
 }
 

@@ -97,9 +97,11 @@ static bool join(struct merge *merge, const struct merge *before, const struct c
         if (order >= 0) {
             changed |= order > 0 || !same_shares(&before->found[i], &answer[j]);
             times.gone_ns = UINT64_MAX;
+            times.unlisted_ns = 0;
             add(merge, &answer[j], times);
         } else if (merge->count + (count - j) < MERGE_MEMBERS_MAX) {
-            times.gone_ns = times.gone_ns == UINT64_MAX ? now_ns : times.gone_ns;
+            if (times.gone_ns == UINT64_MAX)
+                times.gone_ns = times.unlisted_ns ? times.unlisted_ns : now_ns;
             add(merge, &before->found[i], times);
         } else {
             changed = true; // no room to hold it
@@ -135,4 +137,12 @@ bool merge_hear(struct merge *merge, struct config_found *answer, uint32_t count
 void merge_fail(struct merge *merge)
 {
     merge->stale = true;
+}
+
+void merge_doubt(struct merge *merge, const struct config_found *member, uint64_t unlisted_ns)
+{
+    const struct config_found *found =
+        merge->count ? bsearch(member, merge->found, merge->count, sizeof(*found), by_place) : NULL;
+    if (found)
+        merge->times[found - merge->found].unlisted_ns = unlisted_ns;
 }

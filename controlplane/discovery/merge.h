@@ -16,8 +16,9 @@
 #define MERGE_ALARM_HOLDS 10
 
 struct merge_times {
-    uint64_t since_ns; // it is a member
-    uint64_t gone_ns;  // it is missing; UINT64_MAX: it is not
+    uint64_t since_ns;    // it is a member
+    uint64_t gone_ns;     // it is missing; UINT64_MAX: it is not
+    uint64_t unlisted_ns; // see merge_doubt(); 0: no doubt
 };
 
 struct merge {
@@ -39,6 +40,9 @@ void merge_fini(struct merge *merge);
 // empty one is a failure; ERROR_NO_MEMORY is one, too.
 bool merge_hear(struct merge *merge, struct config_found *answer, uint32_t count, uint64_t now_ns);
 void merge_fail(struct merge *merge);
+// Notes that a member of the last list may have left at `unlisted_ns`. If the next list lacks it,
+// its delay counts from that time.
+void merge_doubt(struct merge *merge, const struct config_found *member, uint64_t unlisted_ns);
 
 // Lets go who was held long enough. True: somebody was.
 bool merge_turn(struct merge *merge, uint64_t now_ns);

@@ -62,6 +62,16 @@ void source_format(const struct source *source, char *out, size_t size)
                           : where->file);
 }
 
+static struct config_found server_of(const struct source *source,
+                                     const struct resolver_record *record)
+{
+    return (struct config_found){
+        .address = record->address,
+        .port = source->where.srv ? record->port : source->where.port,
+        .weight = record->weight ? record->weight : 1, // 0 is a small share (RFC 2782)
+        .priority = record->rank < CONFIG_PRIORITY_MAX ? record->rank : CONFIG_PRIORITY_MAX};
+}
+
 bool source_poll(struct source *source, uint64_t now_ns, struct source_list *list)
 {
     *list = (struct source_list){.found = NULL};
@@ -74,13 +84,21 @@ bool source_poll(struct source *source, uint64_t now_ns, struct source_list *lis
     list->found = calloc(result->count + 1u, sizeof(*list->found));
     snprintf(list->error, sizeof(list->error), "%s",
              list->found ? result->error : error_text(ERROR_NO_MEMORY));
-    for (; list->found && !result->failed && list->count < result->count; list->count++) {
-        const struct resolver_record *record = &result->records[list->count];
-        list->found[list->count] = (struct config_found){
-            .address = record->address,
-            .port = source->where.srv ? record->port : source->where.port,
-            .weight = record->weight ? record->weight : 1, // 0 is a small share (RFC 2782)
-            .priority = record->rank < CONFIG_PRIORITY_MAX ? record->rank : CONFIG_PRIORITY_MAX};
-    }
+    if (result->sampled && !list->error[0])
+        snprintf(list->error, sizeof(list->error),
+                 "each DNS answer is only a sample of the servers; "
+                 "check TCP to port 53, and the name server's limit of records");
+    for (; list->found && !result->failed && list->count < result->count; list->count++)
+        list->found[list->count] = server_of(source, &result->records[list->count]);
     return true;
+}
+
+void source_note_doubts(struct source *source)
+{
+    const struct resolver_result *result = source->watch ? resolver_result(source->watch) : NULL;
+    for (uint32_t i = 0; result && i < result->count; i++) {
+        const struct config_found server = server_of(source, &result->records[i]);
+        if (result->records[i].unlisted_ns)
+            merge_doubt(&source->merge, &server, result->records[i].unlisted_ns);
+    }
 }

@@ -48,6 +48,8 @@ void source_format(const struct source *source, char *out, size_t size);
 
 // Returns true and fills `list` if the source has a new list or a new failure.
 bool source_poll(struct source *source, uint64_t now_ns, struct source_list *list);
+// Calls merge_doubt() for the servers that the last DNS answer lacks.
+void source_note_doubts(struct source *source);
 
 // source_file.c
 bool source_file_poll(struct source *source, uint64_t now_ns, struct source_list *list);

@@ -1,6 +1,6 @@
 #include "tests/test.h"
 
-#include "base/resolver/resolver_priv.h"
+#include "base/resolver/message.h"
 
 #define HEAD(answers) "\0\1\x81\x80\0\1\0" answers "\0\0\0\0"
 #define QUESTION      "\1a\1b\0\0\x21\0\1"
@@ -8,7 +8,10 @@
 
 static uint32_t ttl_of(const char *message, size_t size)
 {
-    return resolver_message_ttl_s(span_of(message, size));
+    struct dns_reply reply;
+    uint32_t ttl_s = dns_reply_parse(span_of(message, size), DNS_A, &reply) == 0 ? reply.ttl_s : 0;
+    dns_reply_fini(&reply);
+    return ttl_s;
 }
 
 #define TTL(message) ttl_of(message, sizeof(message) - 1)

@@ -237,9 +237,25 @@ static void any_history_keeps_what_is_promised(void **state)
         run(strtoull(one, NULL, 10));
 }
 
+static void the_delay_counts_from_the_first_doubt(void **state)
+{
+    struct merge merge = {.count = 0};
+    const struct config_found a = machine('a'), b = machine('b');
+    merge_set_limits(&merge, HOLD, 100);
+    hear(&merge, "abc", 1);
+    merge_doubt(&merge, &a, 1);
+    hear(&merge, "abc", 10);
+    merge_doubt(&merge, &b, 10);
+    hear(&merge, "c", 20);
+    merge_turn(&merge, 10 + HOLD);
+    assert_string_equal(members(&merge), "ac");
+    merge_fini(&merge);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_delay_counts_from_the_first_doubt),
         cmocka_unit_test(members_follow_their_source),
         cmocka_unit_test(changes_are_told_once),
         cmocka_unit_test(an_operator_ends_an_alarm),
