@@ -12,6 +12,7 @@ import threading
 
 import harness
 from lab import wait_until
+from name_server import NameServer, with_resolv_conf
 from servers import wait_for_listener
 from streams import HOST, PLAIN, StreamTest, configuration
 
@@ -120,6 +121,28 @@ class Sharing(StoreTest):
         keyspace = dict(pair.split("=") for pair in
                         self.redis("INFO", "keyspace").split("db0:")[1].split(","))
         self.assertEqual(keyspace["keys"], keyspace["expires"])
+
+    def test_a_healthy_connection_follows_its_name(self):
+        other = "127.0.0.2"
+        self.start_store("--bind", HOST, other)
+        names = NameServer(self, self.here, itertools.cycle([[HOST], [other]]))
+        node = self.new_plane(node_configuration(0, address=f"store.test:{STORE}"))
+        node.under, node.port = with_resolv_conf(self.lab), PLAIN
+        self.addCleanup(harness.assert_clean_end, node)
+        self.settle([node.start(resolved=False)])
+
+        def connection():
+            return self.here.run("ss", "-Htn", "state", "established", "dport",
+                                 f":{STORE}").stdout.split()[2:]
+        first, count = connection(), names.count
+        self.assertEqual(60, self.passed(node, TOKEN, ["x"] * 60))
+        wait_until(lambda: names.count >= count + 3, 30, "rotating answers")
+        self.assertEqual(first, connection())
+        new = HOST if other in first[1] else other
+        names.answers = itertools.repeat([new])
+        wait_until(lambda: connection()[1:] == [f"{new}:{STORE}"], 30, "the move")
+        self.assert_remaining(40, [node], TOKEN, "x")
+        self.assertEqual(0, store_status(node)["errors"])
 
     def test_a_reload_changes_the_scope(self):
         self.start_store()

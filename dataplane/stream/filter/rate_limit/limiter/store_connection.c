@@ -1,5 +1,6 @@
 // The connection to the store: DNS, TCP or a Unix socket, TLS, AUTH, and one command at a time.
 
+#include "base/log.h"
 #include "dataplane/stream/filter/rate_limit/limiter/store_priv.h"
 
 static void disconnect(struct store_connection *self)
@@ -185,6 +186,19 @@ void store_connection_poll(struct store_connection *self)
                                                : "timeout while connecting");
     else if (self->phase == STORE_AUTHENTICATING || self->phase == STORE_WAITING)
         fail_plainly(self, "timeout while waiting for a reply");
+}
+
+void store_connection_follow_name(struct store_connection *self)
+{
+    if (self->phase != STORE_READY || !self->watch)
+        return;
+    const struct ip_address ip = transport_address_ip(&self->address, &(uint16_t){0});
+    if (!resolver_has_moved(self->watch, &ip))
+        return;
+    log_info("the rate limit store has a new address: reconnecting",
+             LOG_STRING("host", self->settings->config->address.host));
+    store_connection_close(self);
+    store_connection_open(self, self->settings);
 }
 
 void store_connection_send(struct store_connection *self, const struct store_request *request)

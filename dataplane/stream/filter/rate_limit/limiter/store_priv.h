@@ -173,6 +173,8 @@ struct store_connection {
 void store_connection_open(struct store_connection *self, const struct store_settings *settings);
 // Handles DNS results and timeouts. Call it after each transport_turn().
 void store_connection_poll(struct store_connection *self);
+// Connects again if no command is in flight and the host name has moved to other addresses.
+void store_connection_follow_name(struct store_connection *self);
 void store_connection_send(struct store_connection *self, const struct store_request *request);
 // Releases the reply, and makes the connection ready again.
 void store_connection_continue(struct store_connection *self);

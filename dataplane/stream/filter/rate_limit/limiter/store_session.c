@@ -274,6 +274,8 @@ void store_session_step(struct store_session *session, bool flushing)
         handle_reply(session, now_ns);
     else if (connection->phase == STORE_FAILED)
         handle_failure(session, connection->error, now_ns);
+    if (!flushing)
+        store_connection_follow_name(connection);
     collect(session);
     bool due = now_ns >= session->due_ns;
     if (connection->phase == STORE_CLOSED && due)

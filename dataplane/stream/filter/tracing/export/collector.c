@@ -156,6 +156,7 @@ static void set_options(struct trace_collector *collector, const struct config_t
     curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(curl, CURLOPT_NOPROXY, "*");
     curl_easy_setopt(curl, CURLOPT_QUICK_EXIT, 1L); // a timeout does not wait for getaddrinfo()
+    curl_easy_setopt(curl, CURLOPT_MAXLIFETIME_CONN, 60L); // only a new connection follows DNS
     if (config->ca_file) {
         curl_easy_setopt(curl, CURLOPT_CAINFO, privileged_path(config->ca_file));
         curl_easy_setopt(curl, CURLOPT_CAPATH, NULL);
