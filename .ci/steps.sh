@@ -9,6 +9,7 @@ LAST_RELEASE=1a5d4ff3 # 0.5.0
 export CCACHE_DIR=${CCACHE_DIR:-$HOME/.cache/ccache} CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1
 export CCACHE_DEPEND=1 # a miss does not run the preprocessor twice
 export PATH=$PATH:$PWD/build-ci-programs/bin:$PWD/build-ci-aioquic/bin:$PWD/build-ci-seaweedfs/bin
+export PATH=$PATH:$PWD/build-ci-dns/bin
 export ASAN_OPTIONS=detect_stack_use_after_return=1:strict_string_checks=1
 export UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1
 export LSAN_OPTIONS=suppressions=$PWD/tests/leaks.txt:print_suppressions=0
@@ -67,8 +68,14 @@ install_object_store() {
         micromamba create -q -y -p "$PWD/build-ci-seaweedfs" -c conda-forge seaweedfs
 }
 
+# Debian has neither of these name servers.
+install_name_servers() {
+    { command -v consul && command -v coredns; } ||
+        micromamba create -q -y -p "$PWD/build-ci-dns" -c conda-forge consul coredns
+}
+
 step_long() {
-    install_for_tests && install_object_store && build_asan &&
+    install_for_tests && install_object_store && install_name_servers && build_asan &&
         counted build-ci-asan/meson-logs/testlog-long.json make_with_asan test-long
 }
 

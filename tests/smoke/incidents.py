@@ -16,7 +16,7 @@ import harness
 import http_server
 from certificates import Authority
 from lab import PATIENCE, run, wait_until
-from plane import Plane
+from plane import Control, Plane
 from streams import HOST, PLAIN, backend, configuration, request_once
 
 RULES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "configs",
@@ -84,11 +84,13 @@ class Scene:
         self.plane = Plane(self.here, harness.BUILD, self.config)
         self.plane.under = under
         self.test.addCleanup(harness.assert_clean_end, self.plane)
-        self.watch(self.plane.start(resolved=False))
+        self.watch(self.plane.start(resolved=False), under)
 
-    def watch(self, plane):
+    def watch(self, plane, under=()):
         self.plane, self.here = plane, plane.namespace
-        self.control = self.test.control_plane(self.here, plane, config=plane.file)
+        self.control = Control(plane.socket, harness.BUILD, config=plane.file)
+        self.control.command[:0] = under
+        self.test.addCleanup(harness.assert_clean_end, self.control.start(self.here))
         self.wait_for_metric("weir_cluster_has_leader", 1)
         self.wait_for_metric("weir_health_checker_missing", 0)
         self.wait_for_metric('weir_cluster_node_state.*"ok"', 1)
@@ -99,6 +101,12 @@ class Scene:
                     f"WEIR_CONTROLPLANE={self.control.socket}", self.plane.weirctl, *words],
                    check=False)
         return done.stdout + done.stderr
+
+    def source(self):
+        return json.loads(self.ctl("show", "discovery", "--json"))["sources"][0]
+
+    def discovered(self):
+        return {member["name"].split(":")[0] for member in self.source()["members"]}
 
     def connect(self):
         with self.here.entered():
