@@ -31,6 +31,7 @@ fuzz_targets = {
   'cross': [[wire_dep, frame_dep], 'dataplane/packet/wire'],
   'discovery_file': [[config_dep], 'base/config'],
   'dns_message': [[resolver_dep], 'base/resolver'],
+  'resolv_conf': [[resolver_dep], 'base/resolver'],
   'hosts_file': [[resolver_dep], 'base/resolver'],
   'file_path': [[files_dep], 'dataplane/stream/files'],
   'monitor_request': [[daemon_requests_dep], 'dataplane/daemon/privilege'],

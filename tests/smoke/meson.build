@@ -155,6 +155,7 @@ long = {
   'log/log_clients': [40, 'storage/kafka'],
   'packet/workers': [40, 'dataplane/packet/steer dataplane/packet/worker'],
   'stream/guards_servers': [60, 'dataplane/stream/route dataplane/stream/exchange'],
+  'control/discovery_recipes': [40, 'controlplane/discovery base/resolver'],
   'stream/object_store': [40, 'dataplane/stream/cache dataplane/stream/filter'],
   'stream/http_load': [40, 'dataplane/stream/proxy dataplane/stream/upstream'],
   'packet/flow_sync_bgp': [30, 'dataplane/sync dataplane/bgp'],

@@ -1,6 +1,7 @@
 """Each incident raises its alert, and the command in that alert's text names the party and the
 cause. Healthy oddities raise nothing."""
 
+import itertools
 import os
 import pathlib
 import re
@@ -15,6 +16,7 @@ from clocks import UNSET, Clock
 from cluster import Cluster, in_namespace
 from incidents import BAD, GOOD, NOBODY, Scene
 from lab import wait_until
+from name_server import NameServer, with_resolv_conf
 from networks import Routed
 from plane import TAP, Plane, best_driver
 from streams import HOST, backend
@@ -80,6 +82,15 @@ def keep_alive(scene, count):
         client = scene.test.enterContext(scene.connect())
         client.sendall(b"GET / HTTP/1.1\r\nHost: site\r\n\r\n")
         client.recv(1)
+
+
+def discover_by_dns(scene, answers):
+    names = NameServer(scene.test, scene.here, itertools.cycle(answers))
+    scene.start({"discover": {"dns": "app.test", "port": GOOD, "removal-delay": "1s"}},
+                under=with_resolv_conf(scene.lab))
+    scene.ctl("config", "commit", scene.plane.file)
+    wait_until(lambda: scene.discovered() == set().union(*answers), 30, "all servers")
+    return names
 
 
 def start_packet_plane(scene, driver):
@@ -240,6 +251,10 @@ class Incidents(harness.LabTest):
         wait_until(lambda: "found" in scene.ctl("show", "discovery"), 30, "the servers")
         servers.unlink()
 
+    @incident("WeirDiscoveryStale", r"stale .*\napp: A query failed")
+    def test_a_discovered_name_stops_resolving(scene):
+        discover_by_dns(scene, [[HOST]]).answers = itertools.repeat(None)
+
     @incident("WeirReloadFailed", r"last reload failed: .*unknown key in routes\[\].error-pages")
     def test_a_reload_fails(scene):
         scene.start()
@@ -379,6 +394,15 @@ class Oddities(harness.LabTest):
         scene.get("/", 20)
         scene.wait_for_metric('weir_server_state.*"app"', 1)
         return False
+
+    @oddity
+    def test_dns_answers_are_samples(scene):
+        samples = [[f"127.0.{i}.1", f"127.0.{i}.2"] for i in range(4)]
+        names = discover_by_dns(scene, samples)
+        wait_until(lambda: "only a sample" in scene.ctl("show", "discovery"), 30, "the note")
+        samples[0][0] = "127.0.9.1"
+        names.answers = itertools.cycle(samples)
+        wait_until(lambda: scene.discovered() == set().union(*samples), 30, "a replaced server")
 
     @oddity
     def test_an_upgrade(scene):
