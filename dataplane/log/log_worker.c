@@ -363,12 +363,19 @@ static void destroy(struct log_worker *worker)
     feed_destroy(worker->feed);
 }
 
+// Returns the time of day, once the log has adopted any step of it.
+static uint64_t follow_clock(struct log_worker *worker)
+{
+    const uint64_t time_ms = clock_realtime_ms();
+    broker_follow_clock(worker->broker, clock_monotonic_ns(), (int64_t)time_ms);
+    return time_ms;
+}
+
 // Once a second.
 static void maintain(struct log_worker *worker)
 {
     struct spool *spool = worker->spool;
-    uint64_t time_ms = clock_realtime_ms(), now_ns = clock_monotonic_ns();
-    broker_follow_clock(worker->broker, now_ns, (int64_t)time_ms);
+    uint64_t time_ms = follow_clock(worker), now_ns = clock_monotonic_ns();
     spool_check_device(spool);
     if (transfer_hold(worker->transfer))
         spool_retain(spool, time_ms);
@@ -384,7 +391,7 @@ static void retain(struct log_worker *worker)
     if ((spool_awaits_retention(spool) ||
          space.bytes - space.used_bytes < space.bytes / SHORT_SHARE) &&
         transfer_hold(worker->transfer))
-        spool_retain(spool, clock_realtime_ms());
+        spool_retain(spool, follow_clock(worker));
 }
 
 // Who comes by the main thread.

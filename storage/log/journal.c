@@ -250,7 +250,8 @@ static bool is_idle(struct spool *spool)
 // By a frame without entries. It takes two where the last group was not flushed: one to do that.
 void spool_seal(struct spool *spool)
 {
-    if (is_idle(spool) && spool->journal.sealed < spool->journal.filled)
+    if (is_idle(spool) &&
+        (spool->journal.sealed < spool->journal.filled || spool->snapshots.is_wanted))
         journal_group(spool)->lasting = true;
     spool_submit(spool);
 }

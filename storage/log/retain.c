@@ -121,6 +121,22 @@ static void retain(struct spool *spool, struct partition *partition, uint64_t no
     expire_without_roll(spool, partition, now_ms);
 }
 
+void spool_redate(struct spool *spool, uint64_t now_ms)
+{
+    struct directory *directory = &spool->directory;
+    for (uint32_t i = 0; i < directory->partition_max; i++) {
+        struct partition *partition = &directory->partitions[i];
+        for (uint32_t j = 0; j < partition->segment_count; j++) {
+            struct segment *segment = &directory->segments[partition_segment(partition, j)];
+            if (!segment->unsure || segment->newest_ms >= now_ms)
+                continue;
+            segment->newest_ms = now_ms;
+            partition->expiry_ms = MAX(partition->expiry_ms, now_ms);
+            spool->snapshots.is_wanted = true;
+        }
+    }
+}
+
 void spool_retain(struct spool *spool, uint64_t now_ms)
 {
     struct directory *directory = &spool->directory;

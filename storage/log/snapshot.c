@@ -50,8 +50,10 @@ bool snapshot_take(struct spool *spool)
 {
     struct snapshots *snapshots = &spool->snapshots;
     uint64_t position = spool->journal.position;
-    if (snapshots->taken || position - snapshots->newest < spool->layout.journal_size / 4)
+    if (snapshots->taken ||
+        (!snapshots->is_wanted && position - snapshots->newest < spool->layout.journal_size / 4))
         return false;
+    snapshots->is_wanted = false;
     snapshots->size = snapshot_describe(spool, position);
     snapshots->taken = position;
     return true;

@@ -224,6 +224,10 @@ struct spool_offsets spool_offsets(const struct partition *partition);
 // room look again: for once a second. `now_ms` since 1970.
 void spool_retain(struct spool *spool, uint64_t now_ms);
 
+// Call it after the clock has stepped forward. Records that seemed to be dated ahead got the time
+// of their arrival, which was then too early. Their age starts again.
+void spool_redate(struct spool *spool, uint64_t now_ms);
+
 // Returns true if spool_retain() should be called now, to drop a segment.
 bool spool_awaits_retention(const struct spool *spool);
 

@@ -96,6 +96,7 @@ struct snapshots {
     uint64_t taken;         // of the one under way, or 0
     uint32_t size;          // bytes of one that waits for its group to last, or 0
     uint32_t slot;          // where the next one goes
+    bool is_wanted;         // the directory has a change that the journal lacks
     struct device_operation operation;
 };
 
