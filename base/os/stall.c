@@ -12,8 +12,9 @@ bool stall_await(sem_t *semaphore, pthread_t thread, const _Atomic bool *is_bloc
         clockid_t clock;
         clock_gettime(CLOCK_MONOTONIC, &until);
         until.tv_sec++;
+        // The thread sanitizer does not know sem_clockwait(), so the semaphore is taken again.
         if (sem_clockwait(semaphore, CLOCK_MONOTONIC, &until) == 0)
-            return true;
+            return sem_post(semaphore) == 0 && sem_trywait(semaphore) == 0;
         if (pthread_getcpuclockid(thread, &clock) == 0)
             clock_gettime(clock, &used);
         idle = used.tv_sec == before.tv_sec && used.tv_nsec == before.tv_nsec ? idle + 1 : 0;

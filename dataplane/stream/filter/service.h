@@ -72,7 +72,8 @@ struct filter_service {
     void (*commit)(const struct service_context *context);
     void (*report)(const struct service_context *context, const struct service_report *report);
     void (*turn)(const struct service_context *context, uint64_t now_ns);
-    void (*stop)(void *state); // the workers are gone
+    void (*retire)(void *state); // a successor serves
+    void (*stop)(void *state);   // the workers are gone
 
     // For state that only an upgrade passes on. A service has all three members, or none. The
     // result of `save` must stay readable for other releases, and owns the descriptors in it.

@@ -161,6 +161,7 @@ uint64_t streams_include_old(struct streams *streams, struct stats_reader *const
 void streams_retire(struct streams *streams)
 {
     streams_include_old(streams, NULL, 0);
+    filter_services_retire(streams);
     if (streams->cache)
         http_cache_retire(streams->cache);
     streams_stop_accepting(streams);

@@ -211,6 +211,14 @@ void filter_services_map_descriptors(json_t *saved, int (*map)(void *context, in
     }
 }
 
+void filter_services_retire(struct streams *streams)
+{
+    for (uint32_t i = 0; i < FILTER_COUNT; i++) {
+        if (service_at(i)->retire)
+            service_at(i)->retire(streams->service_states[i]);
+    }
+}
+
 void filter_services_stop(struct streams *streams)
 {
     for (uint32_t i = 0; i < FILTER_COUNT; i++) {

@@ -67,6 +67,7 @@ enum error filter_services_prepare(struct streams *streams, const struct compile
 void filter_services_commit(struct streams *streams, const struct compiled *compiled);
 void filter_services_turn(struct streams *streams, uint64_t now_ns);
 json_t *filter_services_save(struct streams *streams);
+void filter_services_retire(struct streams *streams);
 void filter_services_stop(struct streams *streams);
 
 // cache_upkeep.c

@@ -119,8 +119,9 @@ class Descriptors(harness.LabTest):
     def test_downloads_wait_for_their_files(self):
         pathlib.Path(self.lab.path("large")).write_bytes(bytes(5 << 20))  # too large for a copy
         self.start(routes=[{"name": "files", "files": {"root": self.lab.folder}}])
-        done = self.scene.here.run("h2load", "-n300", "-c3", "-m100", "-w12", "-Hrange: bytes=0-99999",
-                                   f"http://{HOST}:{PLAIN}/large", timeout=120)
+        done = self.scene.here.run("h2load", "-n300", "-c3", "-m100", "-w12",
+                                   "-Hrange: bytes=0-99999", f"http://{HOST}:{PLAIN}/large",
+                                   timeout=120)
         self.assertIn("300 2xx", done.stdout)
         self.assertIn("requests wait for file descriptors", self.plane.process.said())
 
