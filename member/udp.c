@@ -1,5 +1,6 @@
 #include "member/udp.h"
 
+#include <errno.h>
 #include <netinet/in.h>
 #include <netinet/udp.h>
 #include <string.h>
@@ -90,7 +91,7 @@ bool udp_open(struct udp_sockets *sockets, uint16_t port, const char **what)
     if (sockets->v4 < 0)
         return false;
     sockets->v6 = open_one(false, port, what);
-    if (sockets->v6 >= 0)
+    if (sockets->v6 >= 0 || errno == EAFNOSUPPORT)
         return true;
     close(sockets->v4);
     return false;

@@ -12,7 +12,7 @@
 #define UDP_BURST 32u
 
 struct udp_sockets {
-    int v4, v6;
+    int v4, v6;         // `v6` is -1 on a host without IPv6
     uint16_t port;      // host byte order
     uint64_t missed[2]; // v4, v6: datagrams for which a socket had no room left, as the kernel says
 };

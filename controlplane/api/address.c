@@ -7,7 +7,7 @@
 
 #include "base/bytes/span_text.h"
 #include "base/os/monitor_client.h"
-#include "base/transport/transport.h"
+#include "base/transport/server_socket.h"
 #include "base/wire/ip.h"
 #include "controlplane/api/api.h"
 
@@ -45,6 +45,8 @@ static const char *remedy(int failed)
         return "the address is in use: stop the other process or choose another port";
     case EADDRNOTAVAIL:
         return "no interface has this address; see `ip address`";
+    case EAFNOSUPPORT:
+        return "this host has no IPv6; use an IPv4 address, or only a port";
     case EACCES:
         return "ports below 1024 require CAP_NET_BIND_SERVICE";
     default:
@@ -60,7 +62,7 @@ enum error api_listen(const char *text, int *fd, char *why)
                              "%s is not an IP address with a port, such as 127.0.0.1:9600, "
                              "[::1]:9600 or :9600 (all addresses)",
                              text);
-    int made = socket(address.socket.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    int made = server_socket_create(&address, SOCK_STREAM);
     if (made < 0 || setsockopt(made, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) != 0 ||
         privileged_bind(made, &address.socket.any, address.size) != 0 ||
         listen(made, API_CONNECTIONS_MAX) != 0) {

@@ -13,6 +13,7 @@
 #include "base/os/clock.h"
 #include "base/os/monitor_client.h"
 #include "base/os/reclaim.h"
+#include "base/transport/server_socket.h"
 #include "controlplane/cluster/cluster_priv.h"
 #include "controlplane/cluster/identity.h"
 #include "controlplane/cluster/message.h"
@@ -242,11 +243,11 @@ static enum error open_socket(struct cluster *cluster, const char *text, char *w
     peer_address_parse(text, &own);
     snprintf(cluster->self.address, sizeof(cluster->self.address), "%s", text);
     struct transport_address address = transport_address_of(&own.address, own.port);
-    cluster->fd =
-        socket(address.socket.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    cluster->fd = server_socket_create(&address, SOCK_STREAM);
     const int on = 1;
-    setsockopt(cluster->fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
-    if (bind_when_free(cluster->fd, &address) == 0 && listen(cluster->fd, BACKLOG) == 0)
+    if (cluster->fd >= 0 &&
+        setsockopt(cluster->fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
+        bind_when_free(cluster->fd, &address) == 0 && listen(cluster->fd, BACKLOG) == 0)
         return ERROR_NONE;
     error_explain(why, ERRBUF_SIZE, ERROR_SYSTEM,
                   "cannot listen for peers on %s: %s; set another address with --member", text,

@@ -6,6 +6,7 @@
 
 #include "base/config/model/listeners.h"
 #include "base/os/interface.h"
+#include "base/transport/server_socket.h"
 #include "controlplane/doctor/doctor_priv.h"
 
 #define STATE_LISTEN "0A"
@@ -25,9 +26,9 @@ struct overlaps {
 static bool is_missing(const struct ip_address *ip)
 {
     struct transport_address address = transport_address_of(ip, 0);
-    int fd = socket(address.socket.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    int fd = server_socket_create(&address, SOCK_STREAM);
     if (fd < 0)
-        return false;
+        return errno == EAFNOSUPPORT;
     bool missing = bind(fd, &address.socket.any, address.size) < 0 && errno == EADDRNOTAVAIL;
     close(fd);
     return missing;

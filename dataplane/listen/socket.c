@@ -10,12 +10,13 @@
 #include <unistd.h>
 
 #include "base/config/config.h"
+#include "base/os/file.h"
 #include "base/os/host.h"
 #include "base/os/monitor_client.h"
 #include "base/os/privilege.h"
 #include "base/os/reclaim.h"
 #include "base/os/write_error.h"
-#include "base/transport/transport.h"
+#include "base/transport/server_socket.h"
 
 #define BACKLOG 4096 // net.core.somaxconn has the last word
 
@@ -26,6 +27,8 @@ static enum error refuse(const struct config_listener *listener, const char *doi
                          : errno == EADDRINUSE ? ": another process is listening on this address"
                          : errno == EACCES && !listener->address.path
                              ? ": ports below 1024 need root or CAP_NET_BIND_SERVICE"
+                         : errno == EAFNOSUPPORT
+                             ? ": this host has no IPv6; use an IPv4 address, or only a port"
                          : errno == EADDRNOTAVAIL
                              ? ": no kernel interface has this address; list a floating address in "
                                "`vrrp.addresses`, or set the sysctl net.ipv4.ip_nonlocal_bind or "
@@ -58,14 +61,13 @@ static struct transport_address address_of(const struct config_endpoint *endpoin
 }
 
 // Negative: errno says why there is none.
-static int make_socket(const struct transport_address *address, bool alone)
+static int make_socket(struct transport_address *address, bool alone)
 {
-    int family = address->socket.any.sa_family;
-    int fd = socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    int fd = server_socket_create(address, SOCK_STREAM);
     if (fd < 0)
         return fd;
-    const int on = 1, off = 0;
-    if (family == AF_UNIX) {
+    const int on = 1;
+    if (address->socket.any.sa_family == AF_UNIX) {
         remove_leftover(address);
     } else {
         setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
@@ -73,8 +75,6 @@ static int make_socket(const struct transport_address *address, bool alone)
             setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof(on));
         setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)); // connections inherit it
     }
-    if (family == AF_INET6) // :: is for clients of both versions
-        setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off));
     return fd;
 }
 
@@ -149,7 +149,7 @@ enum error socket_start_listening(const struct config_listener *listener, int fd
 void socket_await_udp_port(const struct config_listener *listener)
 {
     struct transport_address address = address_of(&listener->address);
-    int fd = socket(address.socket.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    int fd = server_socket_create(&address, SOCK_DGRAM);
     if (fd < 0)
         return;
     uint32_t attempts = 0;
@@ -164,14 +164,13 @@ static enum error bind_udp(const struct config_listener *listener, struct udp_so
                            bool rehearses, int *fd, char *why)
 {
     struct transport_address address = address_of(&listener->address);
-    int family = address.socket.any.sa_family;
-    int made = socket(family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    int made = server_socket_create(&address, SOCK_DGRAM);
     if (made < 0)
         return refuse(listener, "create a socket", why);
     const int on = 1;
     if (rehearses || listener->is_floating) // socket_rehearse() checks the address
         setsockopt(made, IPPROTO_IP, IP_FREEBIND, &on, sizeof(on));
-    if (!setup.configure(made, family) ||
+    if (!setup.configure(made, address.socket.any.sa_family) ||
         privileged_bind(made, &address.socket.any, address.size) < 0 ||
         (!rehearses && !setup.steer(made))) {
         enum error error = refuse(listener, "open its UDP port for HTTP/3", why);
@@ -198,7 +197,13 @@ static struct transport_address local_address(int fd)
 
 bool socket_is_bound_to(int fd, const struct config_endpoint *endpoint)
 {
-    const struct transport_address bound = local_address(fd), wanted = address_of(endpoint);
+    const struct transport_address bound = local_address(fd);
+    struct transport_address wanted = address_of(endpoint);
+    if (bound.socket.any.sa_family == AF_INET && wanted.socket.any.sa_family == AF_INET6 &&
+        ntohs(bound.socket.v4.sin_port) == endpoint->port) {
+        int probe = server_socket_create(&wanted, SOCK_STREAM); // it may change `wanted`
+        fd_close(&probe);
+    }
     if (bound.socket.any.sa_family != wanted.socket.any.sa_family)
         return false;
     if (endpoint->path)
@@ -243,7 +248,7 @@ enum error socket_rehearse_udp(const struct config_listener *listener,
 }
 
 // Returns 0, or the errno of binding the address.
-static int try_bind(const struct transport_address *address, bool alone)
+static int try_bind(struct transport_address *address, bool alone)
 {
     int fd = make_socket(address, alone);
     if (fd < 0)

@@ -10,7 +10,7 @@
 #include "base/memory.h"
 #include "base/os/clock.h"
 #include "base/os/monitor_client.h"
-#include "base/transport/transport.h"
+#include "base/transport/server_socket.h"
 #include "dataplane/daemon/daemon.h"
 #include "dataplane/packet/worker/exchange.h"
 #include "dataplane/packet/worker/readiness.h"
@@ -56,19 +56,11 @@ struct daemon_sync {
 // still has the port. Returns false, with errno set, on a failure.
 static bool open_socket(struct daemon_sync *sync, const struct config_endpoint *listen)
 {
-    const int on = 1, off = 0, buffer = RECEIVE_BUFFER;
-    const int type = SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC;
+    const int on = 1, buffer = RECEIVE_BUFFER;
     struct transport_address address = transport_address_of(&listen->address, listen->port);
-    sync->fd = socket(address.socket.any.sa_family, type, 0);
-    if (sync->fd < 0 && errno == EAFNOSUPPORT && !ip_is_unicast(&listen->address)) {
-        const struct ip_address any = ip_from_v4(&(uint32_t){INADDR_ANY});
-        address = transport_address_of(&any, listen->port);
-        sync->fd = socket(AF_INET, type, 0);
-    }
+    sync->fd = server_socket_create(&address, SOCK_DGRAM);
     if (sync->fd < 0)
         return false;
-    if (address.socket.any.sa_family == AF_INET6) // it then takes IPv4 addresses too
-        setsockopt(sync->fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off));
     privileged_grow_buffer(sync->fd, SO_RCVBUF, buffer);
     setsockopt(sync->fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof(on));
     setsockopt(sync->fd, IPPROTO_IP, IP_FREEBIND, &on, sizeof(on));

@@ -24,7 +24,7 @@ bool http3_socket_configure(int fd, int family)
         return false;
     if (family == AF_INET)
         return set(fd, IPPROTO_IP, IP_PKTINFO, 1);
-    return set(fd, IPPROTO_IPV6, IPV6_V6ONLY, 0) && set(fd, IPPROTO_IPV6, IPV6_RECVPKTINFO, 1) &&
+    return set(fd, IPPROTO_IPV6, IPV6_RECVPKTINFO, 1) &&
            set(fd, IPPROTO_IPV6, IPV6_MTU_DISCOVER, IPV6_PMTUDISC_PROBE);
 }
 
