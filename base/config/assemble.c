@@ -19,6 +19,7 @@
 #include "base/config/origins_priv.h"
 #include "base/config/problems_priv.h"
 #include "base/config/schema/schema_table_priv.h"
+#include "base/config/value_priv.h"
 #include "base/memory.h"
 #include "base/os/file.h"
 #include "base/os/monitor_client.h"
@@ -106,10 +107,17 @@ static bool is_relative(const struct schema_field *field, const struct tree_node
                    FNM_EXTMATCH | FNM_CASEFOLD) != 0;
 }
 
-static const char *make_absolute(struct arena *arena, const char *file,
+// The path is checked here, because a directory's name may have bytes that YAML cannot hold.
+static const char *make_absolute(struct assembler *self, const char *file,
                                  const struct tree_node *node)
 {
-    return external_secret_prefix(arena, node, join(arena, file, external_secret_name(node)));
+    static const struct schema_field any_path = {.type = SCHEMA_PATH, .most = UINT32_MAX};
+    struct value_fault fault;
+    char *path = join(self->arena, file, external_secret_name(node));
+    if (!value_parse(&any_path, path, self->arena, (void *)&path, &fault))
+        problems_add(self->problems, node->line, node->column, NULL, "%s\n%s", fault.message,
+                     fault.remedy);
+    return external_secret_prefix(self->arena, node, path);
 }
 
 static bool has_relative(const struct schema_field *field, const struct tree_node *node)
@@ -175,7 +183,7 @@ static void write_entry(struct writer *writer, const struct schema_field *field,
     fputs(node->key ? ": " : "- ", out);
     struct tree_node value = *node;
     if (is_relative(field, node))
-        value.text = make_absolute(writer->assembler->arena, writer->file, node);
+        value.text = make_absolute(writer->assembler, writer->file, node);
     if (value.kind == TREE_TEXT && strchr(value.text, '/'))
         mark_used(writer->assembler, strchr(value.text, '/'));
     if (!node->first)

@@ -30,6 +30,12 @@ static const void *key_of(const struct schema_field *field, const void *at)
 
 const char *external_secret_name(const struct tree_node *node)
 {
+    // An absolute path may have spaces, so it extends from the last word that starts with a slash.
+    bool is_file = node->tag && strcmp(node->tag, CONFIG_TAG_FILE) == 0;
+    for (size_t i = is_file ? strlen(node->text) : 0; i-- > 0;) {
+        if (node->text[i] == '/' && (i == 0 || node->text[i - 1] == ' '))
+            return node->text + i;
+    }
     const char *space = node->tag ? strrchr(node->text, ' ') : NULL;
     return space ? space + 1 : node->text;
 }
@@ -47,15 +53,18 @@ static bool check_reference(struct reader *reader, const struct schema_field *fi
                             const struct tree_node *node, char **name, struct value_fault *fault)
 {
     static const struct schema_field word = {.type = SCHEMA_DEVICE, .most = 255};
+    static const struct schema_field path = {.type = SCHEMA_PATH, .most = 255};
     if (!field->secret)
         return value_fail(fault, "this key is not a secret", "write the value itself");
-    bool is_file = strcmp(node->tag, CONFIG_TAG_FILE) == 0;
     const char *text = external_secret_name(node);
-    return (string_starts_with(text, is_file ? "/" : CONFIG_SECRET_PREFIX) &&
+    if (strcmp(node->tag, CONFIG_TAG_FILE) == 0)
+        return text[0] == '/' ? value_parse(&path, text, reader->model, (void *)name, fault)
+                              : value_fail(fault, "invalid path", "start it with /");
+    return (string_starts_with(text, CONFIG_SECRET_PREFIX) &&
             value_parse(&word, text, reader->model, (void *)name, fault)) ||
-           value_fail(fault, is_file ? "invalid path" : "invalid name",
+           value_fail(fault, "invalid name",
                       "start it with %s, and use at most 255 ASCII characters and no spaces",
-                      is_file ? "/" : CONFIG_SECRET_PREFIX);
+                      CONFIG_SECRET_PREFIX);
 }
 
 // Returns false with a fault. Editors and `echo` add a byte order mark or a line end.

@@ -63,7 +63,7 @@ bool assemble_is_needed(const struct tree_node *root, bool ignores_revision);
 
 // external_secrets.c
 
-// Returns the last word of a value with a tag, which names the secret, or else the whole value.
+// Returns the end of a value with a tag, which names the secret, or else the whole value.
 const char *external_secret_name(const struct tree_node *node);
 // Returns the words before that name, followed by `value`.
 const char *external_secret_prefix(struct arena *arena, const struct tree_node *node,

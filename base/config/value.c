@@ -186,22 +186,43 @@ static void store_text(struct arena *arena, const char *text, size_t length, voi
     memcpy(to, &copy, sizeof(copy));
 }
 
-static bool parse_text(const struct schema_field *field, const char *text, struct arena *arena,
+// Returns true for UTF-8 without a control character of C0 or C1. YAML and JSON need UTF-8.
+static bool is_path_text(const char *text)
+{
+    const uint8_t *at = (const uint8_t *)text;
+    for (size_t left = strlen(text), size; left > 0; left -= size, at += size) {
+        size = utf8_length(at, left);
+        if (size == 0 || *at < ' ' || *at == 0x7f || (at[0] == 0xc2 && at[1] < 0xa0))
+            return false;
+    }
+    return true;
+}
+
+static bool parse_path(const struct schema_field *field, const char *text, struct arena *arena,
                        void *to, struct value_fault *fault)
+{
+    const char *stored = config_stored_name(text);
+    if (stored && !config_stored_name_is_valid(stored))
+        return value_fail(fault, "invalid name of a stored file", CONFIG_STORED_NAME_RULE);
+    if (!stored && text[0] != '/')
+        return value_fail(fault, "not an absolute path", "write a path that starts with /");
+    if (!is_path_text(text))
+        return value_fail(fault, "control character or invalid UTF-8 in a path",
+                          "correct the path, or rename the file or directory");
+    if (strlen(text) > field->most)
+        return value_fail(fault, "the path is too long",
+                          "use an absolute path of at most %" PRIu64 " bytes", field->most);
+    store_text(arena, text, strlen(text), to);
+    return true;
+}
+
+static bool parse_device(const struct schema_field *field, const char *text, struct arena *arena,
+                         void *to, struct value_fault *fault)
 {
     size_t length = strlen(text);
     bool printable = length > 0;
     for (size_t i = 0; i < length; i++)
         printable = printable && text[i] > ' ' && text[i] < 0x7f;
-    const char *stored = field->type == SCHEMA_PATH ? config_stored_name(text) : NULL;
-    if (stored && !config_stored_name_is_valid(stored))
-        return value_fail(fault, "invalid name of a stored file", CONFIG_STORED_NAME_RULE);
-    if (field->type == SCHEMA_PATH &&
-        (!printable || (text[0] != '/' && !stored) || length > field->most))
-        return value_fail(fault, "not an absolute path",
-                          "write a path that starts with / and has at most %" PRIu64
-                          " ASCII characters and no spaces",
-                          field->most);
     if (!printable || text[0] == ',' || length > field->most)
         return value_fail(
             fault, "invalid device",
@@ -426,8 +447,9 @@ static bool parse_any(const struct schema_field *field, const char *text, struct
     case SCHEMA_INTERFACE:
         return parse_interface(field, text, to, fault);
     case SCHEMA_PATH:
+        return parse_path(field, text, arena, to, fault);
     case SCHEMA_DEVICE:
-        return parse_text(field, text, arena, to, fault);
+        return parse_device(field, text, arena, to, fault);
     case SCHEMA_ENDPOINT:
         return parse_endpoint(field, text, arena, to, fault);
     case SCHEMA_TEXT:

@@ -7,15 +7,15 @@
 #include "base/os/file.h"
 #include "base/os/privilege.h"
 
-#define HOMES     "/home /root /run/user"
-#define TEMPORARY "/tmp /var/tmp"
-#define KERNEL    "/dev /proc /sys" // ProtectSystem= leaves these alone
+#define HOMES     "/home\n/root\n/run/user"
+#define TEMPORARY "/tmp\n/var/tmp"
+#define KERNEL    "/dev\n/proc\n/sys" // ProtectSystem= leaves these alone
 
 // Returns true if `path` is one of the listed directories, or lies below one.
 static bool is_within(const char *list, const char *path)
 {
-    while (*(list += strspn(list, " "))) {
-        size_t size = strcspn(list, " ");
+    while (*(list += strspn(list, "\n"))) {
+        size_t size = strcspn(list, "\n");
         size_t length = list[size - 1] == '/' ? size - 1 : size;
         if (strncmp(list, path, length) == 0 && (path[length] == '/' || path[length] == '\0'))
             return true;
@@ -24,22 +24,45 @@ static bool is_within(const char *list, const char *path)
     return false;
 }
 
-// Adds the paths of a setting, each after `parent`. Splits `value` into words.
+// Puts each path on a line, without the quotes and backslashes of systemd.syntax(7). `systemctl
+// show` does not quote a bind mount, so there a space counts only before an absolute path.
+static void split_paths(char *value, bool are_mounts)
+{
+    char *out = value;
+    char quote = '\0';
+    for (const char *at = value; *at; at++) {
+        bool separates =
+            *at == ':' || (*at == ' ' && (!are_mounts || at[strspn(at, " -+\"'")] == '/'));
+        if (*at == '\\' && at[1])
+            *out++ = *++at;
+        else if (*at == quote)
+            quote = '\0';
+        else if (!quote && strchr("\"'", *at) && (out == value || strchr("\n-+", out[-1])))
+            quote = *at;
+        else if (!quote && separates)
+            *out++ = '\n';
+        else
+            *out++ = *at;
+    }
+    *out = '\0';
+}
+
+// Adds the path on each line of `value`, after `parent`.
 static void add_paths(char list[static SANDBOX_PATHS_SIZE], const char *parent, char *value)
 {
     char *rest;
-    for (const char *word = strtok_r(value, " :\"", &rest); word;
-         word = strtok_r(NULL, " :\"", &rest)) {
+    for (const char *word = strtok_r(value, "\n", &rest); word;
+         word = strtok_r(NULL, "\n", &rest)) {
         word += strspn(word, "-+");
         size_t used = strlen(list);
         if (used + strlen(parent) + strlen(word) + 1 < SANDBOX_PATHS_SIZE)
-            stpcpy(stpcpy(stpcpy(list + used, " "), parent), word);
+            stpcpy(stpcpy(stpcpy(list + used, "\n"), parent), word);
     }
 }
 
 static bool is_on(const char *value)
 {
-    return *value && !is_within("no false off 0 read-only", value);
+    return *value && !is_within("no\nfalse\noff\n0\nread-only", value);
 }
 
 static void apply_setting(struct sandbox *sandbox, const char *key, char *value)
@@ -49,6 +72,8 @@ static void apply_setting(struct sandbox *sandbox, const char *key, char *value)
         {"LogsDirectory", "/var/log/"}, {"CacheDirectory", "/var/cache/"},
         {"RuntimeDirectory", "/run/"},
     };
+    bool are_mounts = strcmp(key, "BindPaths") == 0 || strcmp(key, "BindReadOnlyPaths") == 0;
+    split_paths(value, are_mounts);
     if (strcmp(key, "ProtectHome") == 0) {
         sandbox->hides_home = is_on(value);
     } else if (strcmp(key, "PrivateTmp") == 0) {
@@ -57,7 +82,7 @@ static void apply_setting(struct sandbox *sandbox, const char *key, char *value)
         sandbox->is_read_only = strcmp(value, "strict") == 0;
     } else if (strcmp(key, "InaccessiblePaths") == 0) {
         add_paths(sandbox->inaccessible, "", value);
-    } else if (strcmp(key, "BindPaths") == 0 || strcmp(key, "BindReadOnlyPaths") == 0) {
+    } else if (are_mounts) {
         add_paths(sandbox->bound, "", value);
     }
     for (size_t i = 0; i < COUNT_OF(directories); i++) {

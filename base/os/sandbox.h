@@ -11,7 +11,7 @@
     "ProtectHome,PrivateTmp,ProtectSystem,ReadWritePaths,BindPaths,BindReadOnlyPaths," \
     "StateDirectory,LogsDirectory,RuntimeDirectory,CacheDirectory,InaccessiblePaths"
 
-// All zeros: no restriction. The lists are separated by spaces.
+// All zeros: no restriction. The lists have one path per line.
 struct sandbox {
     bool hides_home, has_private_tmp, is_read_only;
     char writable[SANDBOX_PATHS_SIZE];

@@ -11,6 +11,7 @@
 #include "controlplane/cli/client/client.h"
 #include "controlplane/cli/client/context.h"
 #include "controlplane/cli/client/local_node.h"
+#include "controlplane/cli/client/program.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/client/show.h"
 #include "controlplane/cli/commands/node/act.h"
@@ -184,11 +185,12 @@ static enum cli_exit check_target(const struct command *command, const struct op
         fprintf(stderr, "weirctl: %s%s is selected, but `%s` %s this machine's data plane\n",
                 context.name ? "context " : "", context.name ? context.name : context.place,
                 command_name(command, name), refuses ? "would change" : "uses");
-        if (refuses)
-            fprintf(
-                stderr,
-                "  run it on a node of that cluster, or confirm this machine with --socket %s\n",
-                request_socket(options));
+        if (refuses) {
+            fputs("  run it on a node of that cluster, or confirm this machine with --socket ",
+                  stderr);
+            program_suggest_word(request_socket(options));
+            fputc('\n', stderr);
+        }
         outcome = refuses ? CLI_USAGE : CLI_OK;
     }
     context_fini(&context);

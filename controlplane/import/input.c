@@ -5,6 +5,7 @@
 
 #include "base/bytes/utf8.h"
 #include "base/os/file.h"
+#include "base/os/pattern.h"
 #include "controlplane/import/import_priv.h"
 
 const char *import_path(struct import *import, const char *path)
@@ -56,11 +57,6 @@ struct import_file *import_read(struct import *import, const char *path)
     return file;
 }
 
-static int stops_glob(const char *path, int error)
-{
-    return error != ENOENT && error != ENOTDIR;
-}
-
 bool import_read_glob(struct import *import, const char *pattern, struct import_file **files)
 {
     if (!strpbrk(pattern, "*?[")) {
@@ -71,7 +67,8 @@ bool import_read_glob(struct import *import, const char *pattern, struct import_
     if (!import->opens_files)
         return true;
     glob_t found = {0};
-    int result = glob(import_path(import, pattern), 0, stops_glob, &found);
+    pattern = import_path(import, pattern);
+    int result = pattern_glob(pattern, pattern_directory_size(pattern), &found);
     int error = result == 0 || result == GLOB_NOMATCH ? 0 : EACCES;
     for (size_t i = 0; i < found.gl_pathc; i++) {
         *files = import_read(import, found.gl_pathv[i]);

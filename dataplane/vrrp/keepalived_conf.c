@@ -1,5 +1,6 @@
 // Writes keepalived's configuration. The only texts of the user in it are the names of interfaces
-// and scripts, which validation limits to letters, digits and `-_.`.
+// and scripts, which validation limits to letters, digits and `-_.`. Other files have relative
+// names, because keepalived would parse the quotes and variables in the name of its directory.
 #include <unistd.h>
 
 #include "base/config/config.h"
@@ -114,7 +115,7 @@ void vrrp_print_keepalived_conf(const struct config *config, const struct privil
                   "global_defs {\n"
                   "%s"
                   "    vrrp_version 3\n"
-                  "    vrrp_notify_fifo \"${_PWD}/" VRRP_NOTIFY_FILE "\"\n"
+                  "    vrrp_notify_fifo " VRRP_NOTIFY_FILE "\n"
                   "    dynamic_interfaces allow_if_changes\n"
                   "    max_auto_priority -1\n"
                   "    vrrp_priority -10\n"
@@ -124,7 +125,7 @@ void vrrp_print_keepalived_conf(const struct config *config, const struct privil
     // With higher_prio_send_advert, the node that stays active always learns of a split brain.
     (void)fprintf(out,
                   "track_file weir {\n"
-                  "    file \"${_PWD}/" VRRP_PRIORITY_FILE "\"\n"
+                  "    file " VRRP_PRIORITY_FILE "\n"
                   "}\n"
                   "vrrp_instance weir {\n"
                   "    interface %s\n"

@@ -124,7 +124,7 @@ static char *write_text(struct search *search, struct span text, size_t *size)
         if (sorted[i].node->is_quoted)
             tree_write_quoted(out, sorted[i].path);
         else
-            fputs(sorted[i].path, out);
+            tree_write_value(out, &(struct tree_node){.kind = TREE_TEXT, .text = sorted[i].path});
         written = extent.end;
     }
     fwrite(text.data + written, 1, text.size - written, out);

@@ -148,7 +148,7 @@ static json_t *value_schema(const struct schema_field *field)
     case SCHEMA_INTERFACE:
         return scalar_like("^[A-Za-z0-9_.-]{1,15}$");
     case SCHEMA_PATH:
-        return string_like("^(/[^ ]*|[^ :~$-][^ :]*|store://[A-Za-z0-9_][A-Za-z0-9_.-]{0,127})$");
+        return string_like("^(/.*|[^:~$-][^:]*|store://[A-Za-z0-9_][A-Za-z0-9_.-]{0,127})$");
     case SCHEMA_ENDPOINT:
         return field->own ? either(string_like("^((unix:|[.][.]?)?/.*|([^ ]*:)?[0-9]+)$"),
                                    json_pack("{s:s,s:i,s:i}", "type", "integer", "minimum", 1,

@@ -14,7 +14,7 @@
 #include "base/config/origins.h"
 #include "base/hash/siphash.h"
 #include "base/os/file.h"
-#include "base/os/host.h"
+#include "base/os/pattern.h"
 #include "base/os/privilege.h"
 #include "controlplane/cli/client/context.h"
 #include "controlplane/cli/client/folder.h"
@@ -187,8 +187,11 @@ static glob_t list_records(void)
 {
     char home[FOLDER_PATH_SIZE];
     glob_t records = {.gl_pathc = 0};
-    if (find_home(home))
-        host_glob(home, &records, NODES "*.node");
+    if (find_home(home)) {
+        char pattern[PATH_MAX];
+        (void)snprintf(pattern, sizeof(pattern), HOME NODES "*.node", home);
+        pattern_glob(pattern, strlen(home), &records);
+    }
     return records;
 }
 

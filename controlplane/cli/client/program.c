@@ -1,5 +1,6 @@
 #include "controlplane/cli/client/program.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <spawn.h>
@@ -127,4 +128,12 @@ json_t *program_check_config(const char *path, const char *name, const char *nod
                                                   DATAPLANE " --check has failed without a message",
                                                   "remedy", "run it by hand"));
     return problems;
+}
+
+void program_suggest_word(const char *word)
+{
+    for (const unsigned char *at = (const unsigned char *)word; *at; at++) {
+        bool is_plain = isalnum(*at) || *at >= 0x80 || strchr("/._-", *at);
+        (void)fprintf(stderr, is_plain ? "%c" : "\\%c", *at);
+    }
 }

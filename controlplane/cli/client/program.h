@@ -24,3 +24,6 @@ void program_find_controlplane(char path[static PATH_MAX]);
 // lines call the file `name`. A severity is "error", "warning", or "unchecked" for a file that only
 // root may read.
 json_t *program_check_config(const char *path, const char *name, const char *node);
+
+// Prints a part of a suggested command to standard error, escaped for a shell.
+void program_suggest_word(const char *word);

@@ -50,7 +50,8 @@ struct place {
     char host[PATH_MAX], address[IP_TEXT_SIZE], port[16];
 };
 
-// libpq names a Unix socket by its directory and a port. Returns false for any other path.
+// libpq names a Unix socket by its directory and a port. Returns false for any other path, and
+// for one with a comma, which libpq would read as a list of hosts.
 static bool find_place(const struct probe_request *request, struct place *place)
 {
     const char *path = request->at.path;
@@ -61,7 +62,7 @@ static bool find_place(const struct probe_request *request, struct place *place)
         return true;
     }
     const char *name = strrchr(path, '/');
-    if (!name || strncmp(name, SOCKET_PREFIX, strlen(SOCKET_PREFIX)) != 0)
+    if (!name || strncmp(name, SOCKET_PREFIX, strlen(SOCKET_PREFIX)) != 0 || strchr(path, ','))
         return false;
     snprintf(place->host, sizeof(place->host), "%.*s/", (int)(name - path), path);
     snprintf(place->port, sizeof(place->port), "%s", name + strlen(SOCKET_PREFIX));
@@ -206,7 +207,7 @@ static uint32_t advance(struct probe *probe)
 static void probe_postgres_turn(struct probe *probe, uint64_t now_ns)
 {
     if (!login_of(probe)->connection) {
-        probe_end(probe, "the socket's name is not .s.PGSQL.PORT", now_ns);
+        probe_end(probe, "the socket's name is not .s.PGSQL.PORT, or its path has a comma", now_ns);
         return;
     }
     if (!probe->socket_error && now_ns >= probe->began_ns + probe->timeout_ns) {

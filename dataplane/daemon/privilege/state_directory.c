@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/os/file.h"
+#include "base/os/pattern.h"
 #include "dataplane/daemon/services.h"
 
 #define DIRECTORY_SUFFIX ".state"
@@ -23,8 +24,7 @@ static void move_files(const char *from, const char *to, bool only_roots)
         struct stat status;
         glob_t found;
         (void)snprintf(path, sizeof(path), "%s%s", from, services_state_file_at(i));
-        if (glob(path, GLOB_NOESCAPE | GLOB_NOCHECK, NULL, &found) != 0)
-            continue;
+        pattern_glob(path, strlen(from), &found);
         for (size_t j = 0; j < found.gl_pathc; j++) {
             const char *file = found.gl_pathv[j];
             (void)snprintf(path, sizeof(path), "%s%s", to, file + strlen(from));

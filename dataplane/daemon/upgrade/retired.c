@@ -11,6 +11,7 @@
 #include "base/ipc/json_get.h"
 #include "base/log.h"
 #include "base/os/monitor_client.h"
+#include "base/os/pattern.h"
 
 #define SUFFIX   ".old-" // and the process ID
 #define REPLY_MS 250
@@ -107,7 +108,7 @@ static json_t *call_all(const struct daemon *daemon, const char *method, json_t 
     glob_t found = {.gl_pathc = 0};
     if (daemon->state_prefix && daemon->upgrade.phase != UPGRADE_DONE) {
         daemon_state_path(daemon, SUFFIX "[0-9]*", pattern);
-        glob(pattern, GLOB_NOESCAPE, NULL, &found);
+        pattern_glob(pattern, strlen(daemon->state_prefix), &found);
     }
     for (size_t i = 0; i < found.gl_pathc; i++) {
         error_buffer errbuf;

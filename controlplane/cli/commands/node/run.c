@@ -95,11 +95,16 @@ static void warn_of_linked_directory(const char *path)
     char resolved[PATH_MAX];
     char *named = get_current_dir_name();
     if (path[0] != '/' && named && getcwd(resolved, sizeof(resolved)) &&
-        strcmp(named, resolved) != 0)
+        strcmp(named, resolved) != 0) {
         (void)fprintf(stderr,
                       "warning: this node and its state stay with %s\n  to follow the link when it "
-                      "moves: weirctl run %s/%s\n",
-                      resolved, named, path);
+                      "moves: weirctl run ",
+                      resolved);
+        program_suggest_word(named);
+        (void)fputc('/', stderr);
+        program_suggest_word(path);
+        (void)fputc('\n', stderr);
+    }
     free(named);
 }
 

@@ -274,8 +274,7 @@ static const struct wrong wrong_files[] = {
     {"node: {name: a b, cores: 0}\n" PORTS, "1:14 invalid name: `a b` | use 1 to 63 ASCII letters, "
                                             "digits and - _ . : and do not start with - or ."},
     {"node: {name: n, cores: 0, socket: run/x}\n" PORTS,
-     "1:35 not an absolute path: `run/x` | write a path that starts with / and has at most 107 "
-     "ASCII characters and no spaces"},
+     "1:35 not an absolute path: `run/x` | write a path that starts with /"},
     {NODE "ports: [{name: p, device: net null}]\n",
      "2:27 invalid device: `net null` | write a PCI address such as 0000:01:00.0 or a DPDK device "
      "string such as net_af_xdp0,iface=eth1"},

@@ -8,6 +8,7 @@
 #include "base/config/edit/stored.h"
 #include "base/hash/siphash.h"
 #include "base/os/file.h"
+#include "base/os/pattern.h"
 #include "dataplane/stream/filter/waf/engine/load_priv.h"
 
 const char *load_resolve(struct loader *loader, const char *path)
@@ -72,12 +73,6 @@ char *load_read(struct loader *loader, const char *path)
     return copy;
 }
 
-// A directory that cannot be read may have rules, so it ends the search.
-static int is_fatal(const char *path, int error)
-{
-    return error != ENOENT && error != ENOTDIR;
-}
-
 struct path_list load_list_files(struct loader *loader, const char *pattern)
 {
     struct path_list paths = {0};
@@ -89,7 +84,7 @@ struct path_list load_list_files(struct loader *loader, const char *pattern)
                 *APPEND(loader, paths) = reference;
         }
     } else {
-        int result = glob(pattern, GLOB_NOSORT, is_fatal, &loader->found);
+        int result = pattern_glob(pattern, pattern_directory_size(pattern), &loader->found);
         if (result != 0 && result != GLOB_NOMATCH)
             load_fail(loader, "cannot list the files %s", pattern);
         for (size_t i = 0; i < loader->found.gl_pathc; i++)
