@@ -17,12 +17,8 @@ class Program(ctypes.Structure):
     _fields_ = [("count", ctypes.c_ushort), ("instructions", ctypes.c_char_p)]
 
 
-def main():
-    instructions = b"".join(struct.pack("HBBI", *each) for each in (
-        (LOAD, 0, 0, 0),  # the system call's number
-        (JUMP_IF_EQUAL, 0, 1, IO_URING_SETUP),
-        (RETURN, 0, 0, FAIL | errno.EPERM),
-        (RETURN, 0, 0, ALLOW)))
+def run_filtered(*rules):
+    instructions = b"".join(struct.pack("HBBI", *each) for each in rules)
     program = Program(len(instructions) // 8, instructions)
     libc = ctypes.CDLL(None, use_errno=True)
     if (libc.prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) or
@@ -32,4 +28,7 @@ def main():
 
 
 if __name__ == "__main__":
-    main()
+    run_filtered((LOAD, 0, 0, 0),  # the system call's number
+                 (JUMP_IF_EQUAL, 0, 1, IO_URING_SETUP),
+                 (RETURN, 0, 0, FAIL | errno.EPERM),
+                 (RETURN, 0, 0, ALLOW))
