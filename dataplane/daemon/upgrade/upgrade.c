@@ -184,8 +184,9 @@ static void commit(struct daemon *daemon, uint64_t now_ns)
         return; // it has died, which the child's exit status will show
     if (daemon->reload_signalled)
         launcher_reload(upgrade->successor);
-    notify_main_pid(upgrade->successor);
+    // At a stop, systemd waits only for a main process that was its child when it was named.
     launcher_release();
+    notify_main_pid(upgrade->successor);
     fd_close(&upgrade->channel_fd);
     services_retire(daemon);
     ipc_server_own_path(daemon->server, false);
