@@ -7,7 +7,6 @@
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/bytes/text.h"
@@ -15,6 +14,7 @@
 #include "base/memory.h"
 #include "base/monitor/grants_priv.h"
 #include "base/os/file.h"
+#include "base/os/reap.h"
 
 #define CHANNEL_FD       (STDERR_FILENO + 1)
 #define BUFFER_BYTES_MAX (64U << 20)
@@ -365,5 +365,5 @@ void monitor_stop(void)
 {
     monitor_attach(-1);
     close(monitor_channel);
-    TEMP_FAILURE_RETRY(waitpid(monitor_pid, NULL, 0));
+    (void)reap_child(monitor_pid);
 }

@@ -13,9 +13,11 @@
 #include "base/ipc/listener.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/monitor/monitor.h"
 #include "base/number.h"
 #include "base/os/clock.h"
 #include "base/os/descriptors.h"
+#include "base/os/monitor_client.h"
 #include "base/os/notify.h"
 #include "base/os/privilege.h"
 #include "base/ring/ring.h"
@@ -485,5 +487,7 @@ int main(int argc, char **argv)
     status = run(values, &controlplane);
     ipc_folder_remove(folder);
     close(controlplane.signal_fd);
+    if (monitor_is_attached()) // systemd kills what outlives this process
+        monitor_stop();
     return status;
 }
