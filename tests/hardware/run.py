@@ -17,8 +17,8 @@ sys.path.append(os.path.join(HERE, "../smoke"))
 SHORT = ["failures_test.Failures", "nics_test.Igb", "nics_test.Virtio", "units_test"]
 # The last modules boot other machines.
 LONG = ["failures_test", "nics_test", "units_test", "handover_test", "jumbo_test", "tunnels_test",
-        "pktgen_test", "nvme_test", "zero_copy_test", "machines_test", "sockets_test",
-        "steering_test", "qualify_test"]
+        "pktgen_test", "nvme_test", "zero_copy_test", "service_test", "machines_test",
+        "sockets_test", "steering_test", "qualify_test"]
 
 
 def main():

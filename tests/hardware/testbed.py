@@ -277,7 +277,8 @@ class HardwareTest(unittest.TestCase):
 
     @classmethod
     def use_kernel_nic(cls):
-        """Connects the guest's kernel to the back bridge until the class's tests end."""
+        """Connects the guest's kernel to the back bridge until the class's tests end. Returns the
+        interface's name."""
         nic = cls.bed.nics["kernel"]
         cls.bed.connect(nic, BACK)
         cls.addClassCleanup(cls.bed.disconnect, nic)
@@ -286,6 +287,7 @@ class HardwareTest(unittest.TestCase):
         v4, v6 = prefixes(BACK, 20)
         cls.guest.run(f"ip link set {name} up; ip address add {v4} dev {name}; "
                       f"ip address add {v6} dev {name} nodad")
+        return name
 
     @classmethod
     def start(cls, config=None):
