@@ -31,12 +31,14 @@ static const void *key_of(const struct schema_field *field, const void *at)
 const char *external_secret_name(const struct tree_node *node)
 {
     // An absolute path may have spaces, so it extends from the last word that starts with a slash.
-    bool is_file = node->tag && strcmp(node->tag, CONFIG_TAG_FILE) == 0;
-    for (size_t i = is_file ? strlen(node->text) : 0; i-- > 0;) {
+    // After a prefix such as "GET /", a last word without a slash is a relative path by itself.
+    const char *space = node->tag ? strrchr(node->text, ' ') : NULL;
+    bool may_have_spaces = space && strcmp(node->tag, CONFIG_TAG_FILE) == 0 &&
+                           (node->text[0] == '/' || strchr(space, '/'));
+    for (size_t i = may_have_spaces ? strlen(node->text) : 0; i-- > 0;) {
         if (node->text[i] == '/' && (i == 0 || node->text[i - 1] == ' '))
             return node->text + i;
     }
-    const char *space = node->tag ? strrchr(node->text, ' ') : NULL;
     return space ? space + 1 : node->text;
 }
 

@@ -119,7 +119,7 @@ routes:
   - name: pages
     files: {root: public}
     error-pages: [{status: 404, file: %s}]
-    response-headers: [{name: Seed, value: !file Number seed}]
+    response-headers: [{name: Seed, value: !file No / seed}]
 """
 
     def put(self, name, text):
@@ -140,7 +140,7 @@ routes:
         def assert_serves(page):
             self.assertEqual("hello", self.fetch("http://a/"))
             self.assertEqual(page, self.fetch("http://a/missing"))
-            self.assertIn("Number 12345", self.fetch("http://a/", "--head"))
+            self.assertIn("No / 12345", self.fetch("http://a/", "--head"))
             self.assertIn(" 403 ", self.fetch("http://a/?a=bad", "--head"))
         assert_serves("local")
         self.assertTrue(os.path.exists(self.lab.path(f"{ODD}/access log")))
