@@ -275,7 +275,8 @@ static void assert_arrives(uint16_t port, struct frame_spec expected)
     for (uint32_t i = 0; i < pieces.count; i++) {
         parts[i] = &pieces.packets[i].frame;
         assert_int_equal(pieces.packets[i].port, port);
-        assert_in_range(parts[i]->size - FRAME_IP_AT, 1, rig.ports[port].mtu);
+        assert_in_range(parts[i]->size - FRAME_IP_AT, 1,
+                        port == FRONT ? 1280 : rig.ports[port].mtu);
         assert_memory_equal(parts[i]->bytes, expected.destination_mac, 6);
         assert_memory_equal(parts[i]->bytes + 6, expected.source_mac, 6);
         assert_int_equal(parts[i]->bytes[FRAME_IP_AT + (port == FRONT ? 7 : 8)], 63);
@@ -345,11 +346,11 @@ static void fragments_cross_in_any_order(void **state)
         assert_int_equal(pieces.count, 3);
         assert_arrives(BACK, at_member(request, port, 0));
         frame_build(&whole, &reply);
-        count = frame_cut(fragments, &whole, 7000 + i, i & 2 ? 1480 : 1448);
+        count = frame_cut(fragments, &whole, 7000 + i, i & 2 ? 1448 : 1232);
         if (backwards)
             swap(&fragments[0], &fragments[2]);
         put_frames(BACK, fragments, count);
-        assert_int_equal(pieces.count, i & 2 ? 5 : 3);
+        assert_int_equal(pieces.count, i & 2 ? 5 : 4);
         assert_arrives(FRONT, at_client(reply));
     }
 }

@@ -33,11 +33,14 @@ struct cross_fit cross_fits(const struct packet *packet, uint32_t size_max)
     struct cross_fit fit = {
         .fits = size + (int32_t)packet_growth(packet) <= (int32_t)size_max,
         .tell = as_the_sender_counts(packet, size_max - packet_growth_told(packet))};
-    if (wire->kind == WIRE_IPV6 && size <= WIRE_CROSS_SPLIT_MAX)
+    if (wire->kind == WIRE_IPV6 && size <= WIRE_CROSS_SPLIT_MAX) {
         fit.split_size = size_max; // once it is of IPv4
-    else if (wire->kind == WIRE_IPV4 && size_max > FRAGMENT_GROWTH &&
-             wire_may_split(packet->frame, wire))
-        fit.split_size = size_max - FRAGMENT_GROWTH;
+    } else if (size_max > FRAGMENT_GROWTH && wire_may_split(packet->frame, wire)) {
+        // No IPv6 router splits a fragment again, so it must fit any path (RFC 7915 section 4.1).
+        // A whole packet that fits the port stays whole, because many networks drop fragments.
+        fit.split_size = RTE_MIN(size_max, (uint32_t)WIRE_IPV6_MTU_LEAST) - FRAGMENT_GROWTH;
+        fit.fits &= !wire->fragment || size <= (int32_t)WIRE_IPV6_MTU_LEAST;
+    }
     return fit;
 }
 
