@@ -89,6 +89,11 @@ static void build_expected(const struct way *way, const struct frame_spec *spec,
         .payload = payload,
         .payload_size = (uint16_t)(way->shim_size + inner.size - FRAME_IP_AT),
     };
+    if (way->outer_v4 && spec->protocol == IPPROTO_UDP && !spec->dont_fragment) {
+        static uint16_t identification; // all pools have the same server
+        outer.dont_fragment = false;
+        outer.ipv4_id = ++identification;
+    }
     frame_build(expected, &outer);
 }
 
@@ -124,15 +129,19 @@ static void every_way_wraps_as_its_format_says(void **state)
     }
 }
 
-static void udp_is_carried_too(void **state)
+static void udp_is_carried_with_its_own_df(void **state)
 {
     static const size_t rows[] = {0, 4, 8};
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         struct frame_spec spec = client_packet(ways[rows[i]].vip, 80, ACK);
         spec.protocol = IPPROTO_UDP;
         spec.destination_port = 53;
-        assert_wrapped(&ways[rows[i]], spec);
-        assert_wrapped(&ways[rows[i]], spec);
+        for (int k = 0; k < 5; k++) {
+            spec.dont_fragment = k % 2;
+            if (k == 3) // for the general path
+                spec.ipv4_options = span_of("\x01\x01\x01\x01", 4);
+            assert_wrapped(&ways[rows[i]], spec);
+        }
     }
 }
 
@@ -316,7 +325,7 @@ int main(void)
 #define CASE(name) cmocka_unit_test_setup_teardown(name, open_rig, close_rig)
     const struct CMUnitTest tests[] = {
         CASE(every_way_wraps_as_its_format_says),
-        CASE(udp_is_carried_too),
+        CASE(udp_is_carried_with_its_own_df),
         CASE(the_largest_packet_fills_the_mtu),
         CASE(a_buffer_without_room_is_dropped_by_name),
         CASE(gue_spreads_flows_over_source_ports),

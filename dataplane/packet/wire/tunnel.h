@@ -14,11 +14,11 @@
 //
 // TTL and hop limit are 64, whatever the inner packet's: a tunnel is one link, into which the
 // packet is forwarded, so that its own is less by one (RFC 2003 section 3.1, RFC 2473 section 3.1).
-// IPv4 has DF, and therefore the identification 0 (RFC 6864): a packet that does not fit is judged
-// before it is wrapped.
+// IPv4 has DF, and therefore the identification 0 (RFC 6864), until wire_tunnel_clear_df().
 #pragma once
 
 #include <netinet/in.h>
+#include <netinet/ip.h>
 #include <string.h>
 
 #include "base/bytes/byteorder.h"
@@ -243,4 +243,19 @@ static inline void wire_tunnel_vary_source(uint8_t *inner, const struct wire_tun
     store_be16(low, load_be16(low) | bits);
     if (header->v4)
         store_be16(outer + 10, checksum_apply(load_be16(outer + 10), bits));
+}
+
+// Returns true if `inner` is UDP over IPv4 without DF. Its sender expects routers to fragment it,
+// and may never send it again.
+static inline bool wire_tunnel_may_fragment(const uint8_t *inner)
+{
+    return !(inner[6] & IP_DF >> 8) && inner[0] >> 4 == 4 && inner[9] == IPPROTO_UDP;
+}
+
+// Lets routers fragment a packet whose outer IPv4 header is complete (RFC 2003 section 3.1).
+static inline void wire_tunnel_clear_df(uint8_t *outer, uint16_t identification)
+{
+    store_be32(outer + 4, (uint32_t)identification << 16);
+    store_be16(outer + 10,
+               checksum_apply(load_be16(outer + 10), (uint64_t)identification + (0xffff - IP_DF)));
 }

@@ -54,8 +54,11 @@ static int read_outer(struct cursor *cursor, bool v4, struct tunnel_error *error
         error->source = ip_from_v4(ip + WIRE_IPV4_SOURCE);
         error->destination = ip_from_v4(ip + WIRE_IPV4_DESTINATION);
         error->size = load_be16(ip + IPV4_TOTAL_LENGTH);
-        bool whole = load_be16(ip + IPV4_FRAGMENT) == IPV4_DONT_FRAGMENT;
-        return ip[0] == IPV4_VERSION_AND_IHL && whole ? ip[IPV4_PROTOCOL] : -1;
+        // A packet without DF may be unreachable, but no router finds it too big.
+        const uint16_t flags = load_be16(ip + IPV4_FRAGMENT);
+        const bool is_ours =
+            flags == IPV4_DONT_FRAGMENT || (flags == 0 && error->says != TUNNEL_ERROR_TOO_BIG);
+        return ip[0] == IPV4_VERSION_AND_IHL && is_ours ? ip[IPV4_PROTOCOL] : -1;
     }
     error->source = ip_from_v6(ip + WIRE_IPV6_SOURCE);
     error->destination = ip_from_v6(ip + WIRE_IPV6_DESTINATION);
@@ -124,10 +127,10 @@ bool tunnel_error_read(struct span frame, const struct wire_packet *packet,
     const uint8_t *icmp = frame.data + packet->l4_offset;
     uint32_t at = packet->l4_offset + (uint32_t)ICMP_SIZE, left = packet->end - at;
     struct cursor cursor = cursor_of(span_of(frame.data + at, left));
+    error->says = says(icmp, v4);
     int protocol = read_outer(&cursor, v4, error);
     if (protocol < 0 || !read_shim(&cursor, protocol, error))
         return false;
-    error->says = says(icmp, v4);
     if (!is_believable(icmp, v4, error) || !checksum_is_right(frame.data, packet))
         return false;
     uint32_t end = at + error->size;

@@ -90,6 +90,7 @@ static bool encapsulate(struct stage *stage, struct packet *packet,
                         const struct tables_member *member)
 {
     uint8_t *inner = packet->frame + packet->wire.l3_offset;
+    const bool may_fragment = wire_tunnel_may_fragment(inner);
     uint8_t *frame = packet->chances ? chances_wrap(packet->mbuf, inner, ip_size(packet), member,
                                                     packet->chances)
                                      : member_wrap(packet->mbuf, inner, ip_size(packet), member,
@@ -98,6 +99,7 @@ static bool encapsulate(struct stage *stage, struct packet *packet,
         packet_drop(packet, DROP_HEADROOM);
         return false;
     }
+    member_copy_df(stage, frame, may_fragment, member);
     packet->frame = frame;
     return true;
 }

@@ -22,6 +22,7 @@ struct forwarder {
     uint16_t reply_port; // by which the fast path last sent a reply that it had to route
     struct rate_budget answers[ANSWER_KINDS];
     struct rate_budget answer_shares[ANSWER_SHARES];
+    uint16_t tunnel_ids[UINT8_MAX + 1]; // by the last byte of a server's address
 };
 
 // forward.c: one packet to a member, or a member's reply to a client. Of an ICMP error (`about`)

@@ -150,7 +150,7 @@ static inline void tally_sent(const struct fast_burst *burst, const struct count
 // that needs forward.c, so the loop makes no call. Returns the packets that it has not sent.
 static inline __attribute__((always_inline)) uint32_t
 send_class(struct fast_burst *restrict burst, const struct burst_servers *restrict servers,
-           uint32_t set, enum config_forward forward, bool v4)
+           uint32_t set, enum config_forward forward, bool v4, bool copies_df)
 {
     struct stage *stage = burst->stage;
     const struct tables_member *members = stage->tables->members;
@@ -178,6 +178,9 @@ send_class(struct fast_burst *restrict burst, const struct burst_servers *restri
         uint8_t *frame = rewrite_for_server(burst, servers, i, member, forward, v4);
         if (config_forward_tunnels(forward) && unlikely(!frame))
             break;
+        if (copies_df)
+            member_copy_df(stage, frame,
+                           wire_tunnel_may_fragment(burst->wire.frames[i] + WIRE_FAST_IP), member);
         tally_sent(burst, &counters, i, slot);
         output_add(&output, burst->mbufs[i], frame, &hop);
     }
@@ -192,19 +195,23 @@ send_by_mode(struct fast_burst *burst, const struct burst_servers *servers, uint
 {
     switch (forward) {
     case CONFIG_FORWARD_DIRECT:
-        return send_class(burst, servers, set, CONFIG_FORWARD_DIRECT, v4);
+        return send_class(burst, servers, set, CONFIG_FORWARD_DIRECT, v4, false);
     case CONFIG_FORWARD_IPIP:
     case CONFIG_FORWARD_GRE:
-        return send_class(burst, servers, set, CONFIG_FORWARD_GRE, v4);
+        if (v4 && set & burst->wire.udp)
+            return send_class(burst, servers, set, CONFIG_FORWARD_GRE, v4, true);
+        return send_class(burst, servers, set, CONFIG_FORWARD_GRE, v4, false);
     case CONFIG_FORWARD_GUE:
-        return send_class(burst, servers, set, CONFIG_FORWARD_GUE, v4);
+        if (v4 && set & burst->wire.udp)
+            return send_class(burst, servers, set, CONFIG_FORWARD_GUE, v4, true);
+        return send_class(burst, servers, set, CONFIG_FORWARD_GUE, v4, false);
     case CONFIG_FORWARD_NAT:
     case CONFIG_FORWARD_STATIC_NAT:
-        return send_class(burst, servers, set, CONFIG_FORWARD_NAT, v4);
+        return send_class(burst, servers, set, CONFIG_FORWARD_NAT, v4, false);
     case CONFIG_FORWARD_FULLNAT:
         break;
     }
-    return send_class(burst, servers, set, CONFIG_FORWARD_FULLNAT, v4);
+    return send_class(burst, servers, set, CONFIG_FORWARD_FULLNAT, v4, false);
 }
 
 static __attribute__((noinline)) uint32_t send_v4(struct fast_burst *burst,
@@ -494,12 +501,14 @@ void fast_send_with_hops(struct fast_burst *burst, const struct burst_servers *s
         }
         struct chances chances;
         chances_find(stage, service, balance_hashes[i], slot, &chances);
+        const bool may_fragment = wire_tunnel_may_fragment(burst->wire.frames[i] + WIRE_FAST_IP);
         uint8_t *frame = chances_wrap(burst->mbufs[i], burst->wire.frames[i] + WIRE_FAST_IP,
                                       ip_size, member, &chances);
         if (unlikely(!frame)) {
             stage_drop_of(stage, burst->mbufs[i], DROP_HEADROOM, service);
             continue;
         }
+        member_copy_df(stage, frame, may_fragment, member);
         tally_sent(burst, &stage->counters, i, slot);
         send_one(stage, burst->mbufs[i], frame, member->out_port, hop);
     }

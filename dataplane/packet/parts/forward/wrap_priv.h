@@ -1,6 +1,7 @@
 // Puts a packet into its server's tunnel.
 #pragma once
 
+#include "dataplane/packet/parts/forward/forward.h"
 #include "dataplane/packet/parts/select/select.h"
 
 // The last step of wrapping: the headers end at `end`.
@@ -29,6 +30,19 @@ member_wrap(struct rte_mbuf *mbuf, uint8_t *inner, uint32_t inner_size,
     else if (unlikely(header->source_bits))
         wire_tunnel_vary_source(inner, header);
     return member_wrapped(mbuf, inner, header);
+}
+
+// Copies a cleared DF of UDP to the outer IPv4 header in `frame`. The identifications count by the
+// server's address, which several pools may share. Their low bits are the worker's number.
+static inline void member_copy_df(struct stage *stage, uint8_t *frame, bool may_fragment,
+                                  const struct tables_member *member)
+{
+    if (!may_fragment || !member->tunnel.of[true].v4)
+        return;
+    const uint32_t worker_bits = 31 - (uint32_t)__builtin_clz(2 * stage->tables->workers - 1);
+    const uint32_t count = ++stage->forwarder->tunnel_ids[member->address.bytes[15]];
+    wire_tunnel_clear_df(frame + WIRE_ETHERNET_SIZE,
+                         (uint16_t)(count << worker_bits | stage->worker));
 }
 
 // Does what member_wrap() does, and adds a list of hops.
