@@ -160,17 +160,16 @@ static void closed_connections_give_way_only_in_a_crowded_table(void **state)
     }
 }
 
-// The search for old flows pauses while it finds none, and must resume.
 static void old_closed_connections_go_before_recent_ones(void **state)
 {
     for (uint32_t i = 0; i < RTE_DIM(modes); i++) {
         open_with(modes[i], "maglev", CAPACITY, "");
-        struct seen recent[200]; // closed less than a second ago
+        struct seen recent[200]; // closed in the last second
         for (uint32_t k = 0; k < CAPACITY + 2048; k++) {
             struct seen *seen = &recent[k % RTE_DIM(recent)];
             *seen = establish(k);
             end(seen, BY_FINS);
-            rig_advance_ms(&rig, k < CAPACITY ? 0 : 2);
+            rig_advance_ms(&rig, k < CAPACITY ? 0 : 5);
         }
         assert_in_range(flow_table_used(rig.stage.flows), CAPACITY / 4 * 3,
                         FINISHED_CROWDED(CAPACITY));
@@ -182,18 +181,40 @@ static void old_closed_connections_go_before_recent_ones(void **state)
 }
 
 // Weir cannot tell a half-closed one-way connection from a closed one, except by its age.
-static void the_oldest_closed_flow_of_a_bucket_goes_first(void **state)
+static void only_the_oldest_closed_flows_go(void **state)
 {
-    open_with("direct", "maglev", CAPACITY, "");
-    const uint32_t younger = 200, total = CAPACITY + 2 * younger;
-    for (uint32_t k = 0; k < total; k++) {
-        rig_advance_ms(&rig, k == CAPACITY || k == CAPACITY + younger ? 2000 : 0);
-        struct seen seen = establish(k);
-        end(&seen, BY_FINS);
+    static const struct {
+        uint32_t active, later, per_ms;
+    } rows[] = {{0, 2000, 1}, {0, 2000, 16}, {2500, 400, 1}};
+    for (size_t i = 0; i < RTE_DIM(rows); i++) {
+        open_with("direct", "maglev", CAPACITY, "");
+        const uint32_t first = 2 * CAPACITY, waiting = 200;
+        for (uint32_t k = 0; k < first + waiting + rows[i].later; k++) {
+            const struct seen seen = establish(k);
+            if (k >= rows[i].active)
+                end(&seen, BY_FINS);
+            rig_advance_ms(&rig, k == first + waiting && i == 0 ? 6000 : k % rows[i].per_ms == 0);
+        }
+        for (uint32_t k = first; k < first + waiting; k++)
+            client_sends(k, ACK); // an evicted flow is picked up again
+        assert_int_equal(flow_table_on_probation(rig.stage.flows, PROBATION_TCP), 0);
+        assert_int_equal(*rig.stage.counters.untracked, 0);
+        rig_close(&rig);
     }
-    for (uint32_t k = CAPACITY; k < CAPACITY + younger; k++)
-        client_sends(k, ACK); // an evicted flow is picked up again
-    assert_in_range(flow_table_on_probation(rig.stage.flows, PROBATION_TCP), 0, younger * 15 / 100);
+}
+
+static void half_closed_downloads_outlast_closed_flows(void **state)
+{
+    const uint32_t downloads = CAPACITY / 3;
+    open_with("direct", "maglev", CAPACITY, "");
+    for (uint32_t k = 0; k < 2 * CAPACITY; k++) {
+        const struct seen seen = establish(k);
+        end(&seen, BY_FINS);
+        for (uint32_t i = 0; k >= downloads && i < 4; i++)
+            client_sends((4 * k + i) % downloads, ACK);
+        rig_advance_ms(&rig, 1);
+    }
+    assert_int_equal(rig.stage.counters.vips[1].flows_created, 2 * CAPACITY);
     rig_close(&rig);
 }
 
@@ -376,7 +397,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(closed_connections_give_way_only_in_a_crowded_table),
         cmocka_unit_test(old_closed_connections_go_before_recent_ones),
-        cmocka_unit_test(the_oldest_closed_flow_of_a_bucket_goes_first),
+        cmocka_unit_test(only_the_oldest_closed_flows_go),
+        cmocka_unit_test(half_closed_downloads_outlast_closed_flows),
         cmocka_unit_test(the_last_closed_connection_of_a_full_table_gives_way),
         cmocka_unit_test(slow_answers_arrive_at_a_busy_service),
         cmocka_unit_test(load_based_balancers_avoid_a_stuck_server),

@@ -41,8 +41,8 @@ flow_burst_reach(const struct flow_table *table, struct flow_burst *burst, size_
 struct flow_matches flow_burst_look_up(const struct flow_table *table, struct flow_burst *burst,
                                        uint32_t set);
 
-// Frees one-way flows that may go from the first buckets of the keys in `set`, until `used_max` is
-// reached. The lookup has just read those buckets, and the new flows then find room in them.
+// Frees a one-way flow that may go from each full first bucket of the keys in `set`, until
+// `used_max` is reached. The new flows then need no second bucket.
 void flow_burst_reclaim(struct flow_table *table, const struct flow_burst *burst, uint32_t set,
                         const struct flow_reclaim *reclaim);
 

@@ -327,7 +327,13 @@ uint32_t flow_evict(struct flow_table *table, enum probation_set set, uint32_t b
 
 // Where flow_reclaim() continues. Starts zeroed.
 struct flow_hand {
-    uint32_t record, bucket_v4, bucket_v6;
+    enum {
+        FLOW_REGION_RECORDS,
+        FLOW_REGION_V4,
+        FLOW_REGION_V6,
+        FLOW_REGIONS,
+    } region;
+    uint32_t positions[FLOW_REGIONS];
 };
 
 struct flow_reclaim {

@@ -77,80 +77,104 @@ find_victims(uint64_t *bucket, uint32_t words, const struct flow_reclaim *reclai
     return staying ^ bitset_below(FLOW_BUCKET_SLOTS);
 }
 
-// A younger flow may belong to a half-closed connection that still waits for its response.
-static inline struct flow *first_to_expire(struct flow *values, uint32_t slots)
+// Flows of one IP version that have left their buckets, and have yet to be counted out.
+struct victims {
+    struct flow_freed *freed; // borrowed; room for BITSET_SIZE
+    uint32_t count;
+    uint64_t units;
+};
+
+static inline __attribute__((always_inline)) void evict(struct flow_table *table, struct flow *flow,
+                                                        bool v4, struct victims *victims)
 {
-    struct flow *first = values + bitset_pop(&slots);
-    while (slots) {
-        struct flow *flow = values + bitset_pop(&slots);
-        first = (int32_t)(flow->expires_ms - first->expires_ms) < 0 ? flow : first;
-    }
-    return first;
+    victims->freed[victims->count++] = freed_entry(flow, v4);
+    victims->units += vacate(table, flow, v4);
 }
 
-// Frees at most one flow of each bucket in `set`, which keeps the buckets evenly filled. A young
-// flow that is left alone in its bucket would be the next victim.
+static inline void count_victims(struct flow_table *table, bool v4, struct victims victims)
+{
+    if (victims.count == 0)
+        return;
+    count_removed(v4 ? &table->v4 : &table->v6, victims.count, victims.units);
+    table->freed(table->freed_context, victims.freed, victims.count);
+}
+
 static inline __attribute__((always_inline)) void
-thin_buckets_as(struct flow_table *table, uint64_t *const *buckets, uint32_t set, bool v4,
-                const struct flow_reclaim *restrict reclaim)
+open_full_buckets(struct flow_table *table, uint64_t *const *buckets, uint32_t set, bool v4,
+                  const struct flow_reclaim *restrict reclaim)
 {
-    const uint32_t words = v4 ? FLOW_WORDS_V4 : FLOW_WORDS_V6;
-    struct flow_freed freed[BITSET_SIZE], *next = freed;
-    const struct flow_freed *end = freed + smaller(excess_of(table, reclaim), BITSET_SIZE);
-    uint64_t units = 0;
-    while (set && next < end) {
-        const size_t i = bitset_pop(&set);
-        const uint32_t slots = find_victims(buckets[i], words, reclaim);
-        if (!slots)
+    const uint32_t words = v4 ? FLOW_WORDS_V4 : FLOW_WORDS_V6, wanted = excess_of(table, reclaim);
+    struct flow_freed freed[BITSET_SIZE];
+    struct victims victims = {.freed = freed};
+    while (set) {
+        uint64_t *bucket = buckets[bitset_pop(&set)];
+        if (free_slots(bucket, words))
             continue;
-        struct flow *flow = first_to_expire(flow_values(buckets[i], words), slots);
-        *next++ = freed_entry(flow, v4);
-        units += vacate(table, flow, v4);
+        const uint32_t slots = find_victims(bucket, words, reclaim);
+        if (slots && victims.count < wanted)
+            evict(table, flow_values(bucket, words) + bitset_first(slots), v4, &victims);
     }
-    count_removed(v4 ? &table->v4 : &table->v6, (uint32_t)(next - freed), units);
-    if (next > freed)
-        table->freed(table->freed_context, freed, (size_t)(next - freed));
-}
-
-static void thin_buckets(struct flow_table *table, uint64_t *const *buckets, uint32_t set, bool v4,
-                         const struct flow_reclaim *reclaim)
-{
-    if (set && v4)
-        thin_buckets_as(table, buckets, set, true, reclaim);
-    else if (set)
-        thin_buckets_as(table, buckets, set, false, reclaim);
+    count_victims(table, v4, victims);
 }
 
 void flow_burst_reclaim(struct flow_table *table, const struct flow_burst *burst, uint32_t set,
                         const struct flow_reclaim *reclaim)
 {
-    thin_buckets(table, burst->buckets, set & ~burst->long_keys, true, reclaim);
-    thin_buckets(table, burst->buckets, set & burst->long_keys, false, reclaim);
+    open_full_buckets(table, burst->buckets, set & ~burst->long_keys, true, reclaim);
+    open_full_buckets(table, burst->buckets, set & burst->long_keys, false, reclaim);
 }
 
-static void reclaim_buckets(struct flow_table *table, bool v4, uint32_t *position, uint32_t steps,
-                            const struct flow_reclaim *reclaim)
+// The victims of consecutive buckets are collected in one word, so that no branch depends on the
+// contents of a single bucket.
+static inline __attribute__((always_inline)) void
+reclaim_buckets(struct flow_table *table, bool v4, uint32_t *position, uint32_t steps,
+                const struct flow_reclaim *restrict reclaim)
 {
-    const struct flow_buckets *version = v4 ? &table->v4 : &table->v6;
-    if (version->used == 0 || excess_of(table, reclaim) == 0)
-        return;
-    uint64_t *buckets[BITSET_SIZE];
-    for (size_t i = 0; i < steps; i++)
-        buckets[i] = flow_bucket(version, version->words, next_of(position, version->count));
-    thin_buckets(table, buckets, bitset_below(steps), v4, reclaim);
+    const struct flow_buckets version = v4 ? table->v4 : table->v6;
+    const uint32_t words = v4 ? FLOW_WORDS_V4 : FLOW_WORDS_V6;
+    const uint32_t wanted = smaller(excess_of(table, reclaim), BITSET_SIZE);
+    struct flow_freed freed[BITSET_SIZE];
+    struct victims victims = {.freed = freed};
+    while (version.used > 0 && steps > 0 && victims.count < wanted) {
+        const uint32_t first = *position < version.count ? *position : 0;
+        const uint32_t count = smaller(smaller(steps, version.count - first),
+                                       smaller(wanted - victims.count + 1, 64 / FLOW_BUCKET_SLOTS));
+        uint64_t slots = 0;
+        for (size_t i = count; i-- > 0;) {
+            uint64_t *bucket =
+                flow_bucket(&version, words, first) + i * FLOW_BUCKET_SLOTS * (words + 1);
+            flow_prefetch_early(bucket + (size_t)BITSET_SIZE * FLOW_BUCKET_SLOTS * (words + 1));
+            slots = slots << FLOW_BUCKET_SLOTS | find_victims(bucket, words, reclaim);
+        }
+        for (; slots && victims.count < wanted; slots &= slots - 1) {
+            const uint32_t slot = (uint32_t)__builtin_ctzll(slots);
+            uint64_t *bucket = flow_bucket(&version, words, first + slot / FLOW_BUCKET_SLOTS);
+            evict(table, flow_values(bucket, words) + slot % FLOW_BUCKET_SLOTS, v4, &victims);
+        }
+        *position = first + (slots ? (uint32_t)__builtin_ctzll(slots) / FLOW_BUCKET_SLOTS : count);
+        steps -= count;
+    }
+    count_victims(table, v4, victims);
 }
 
+// The hand stays in the region that last had enough victims, because the others may have none.
 void flow_reclaim(struct flow_table *table, struct flow_hand *hand,
                   const struct flow_reclaim *reclaim)
 {
-    for (uint32_t done = 0; done < reclaim->steps && excess_of(table, reclaim) > 0;
-         done += BITSET_SIZE) {
+    for (uint32_t done = 0; done < reclaim->steps; done += BITSET_SIZE) {
         const uint32_t steps = smaller(reclaim->steps - done, BITSET_SIZE);
-        if (flow_table_two_way(table) > 0)
-            reclaim_records(table, &hand->record, steps, reclaim);
-        if (flow_table_used(table) > 2 * flow_table_two_way(table)) {
-            reclaim_buckets(table, true, &hand->bucket_v4, steps, reclaim);
-            reclaim_buckets(table, false, &hand->bucket_v6, steps, reclaim);
+        const bool has_one_way = flow_table_used(table) > 2 * flow_table_two_way(table);
+        for (uint32_t i = 0; i < FLOW_REGIONS; i++) {
+            uint32_t *position = &hand->positions[hand->region];
+            if (hand->region == FLOW_REGION_RECORDS && flow_table_two_way(table) > 0)
+                reclaim_records(table, position, steps, reclaim);
+            else if (hand->region == FLOW_REGION_V4 && has_one_way)
+                reclaim_buckets(table, true, position, steps, reclaim);
+            else if (hand->region == FLOW_REGION_V6 && has_one_way)
+                reclaim_buckets(table, false, position, steps, reclaim);
+            if (excess_of(table, reclaim) == 0)
+                return;
+            hand->region = (hand->region + 1) % FLOW_REGIONS;
         }
     }
 }

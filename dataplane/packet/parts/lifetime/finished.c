@@ -2,14 +2,7 @@
 
 #include "dataplane/packet/parts/lifetime/lifetime.h"
 
-// Steps of a hand for each new flow, and for a flow that would be refused.
-#define STEPS_PER_FLOW 16U
-#define STEPS_MAX      1024U
-
-// At a high rate of connections, no finished flow becomes old. After a vain search for this many
-// new flows, the search for old ones therefore pauses for the rest of a period.
-#define MISSES_MAX    STAGE_BURST
-#define MISSES_PERIOD 1024U
+#define STEPS_MAX 1024U // of the hand in one search
 
 // While finished flows have one entry in this many, recent ones go before the table is full. That
 // keeps new flows in batches, and leaves the reserves of pressure.h free.
@@ -40,7 +33,9 @@ void finished_count_ended(struct stage *stage, const struct flow_freed *flows, s
             stats_add(&members[flow->member].flows, UINT64_MAX);
         }
     }
-    stage->finished->entries -= flows->pair ? 2 * finished : finished;
+    const uint32_t entries = flows->pair ? 2 * finished : finished;
+    stage->finished->entries -= entries;
+    stage->finished->freed += entries;
 }
 
 static uint32_t minus(uint32_t entries, uint32_t fewer)
@@ -48,63 +43,92 @@ static uint32_t minus(uint32_t entries, uint32_t fewer)
     return entries > fewer ? entries - fewer : 0;
 }
 
-// Lets the flows go that finished some time ago. A second query from the same port may still wait
-// for its answer.
-static void allow_old(const struct tables *tables, struct flow_reclaim *reclaim)
+// Returns the latest marked time after which `entries` have finished, or else the earliest.
+static uint32_t time_before_latest(const struct finished *finished, uint32_t entries)
 {
-    for (uint32_t states = FLOW_FINISHED_STATES; states;) {
-        const enum flow_state state = (enum flow_state)bitset_pop(&states);
-        const uint32_t wait_ms = flow_is_udp(state) ? PROBATION_ANSWER_MS : TCP_TRIAL_MS;
-        reclaim->within_ms[false][state] = reclaim->within_ms[true][state] =
-            (int32_t)minus(tables->timeouts_ms[state], wait_ms);
-    }
+    const uint32_t total = finished->entries + finished->freed - entries;
+    const struct finished_mark *mark = &finished->marks[finished->last_mark];
+    for (uint32_t i = 1; i < FINISHED_MARKS && (int32_t)(mark->total - total) > 0; i++)
+        mark = &finished->marks[(finished->last_mark - i) % FINISHED_MARKS];
+    return mark->time_ms;
 }
 
-// Adds the other finished flows. A two-way connection cannot do without its entry, so a RST that
-// may be forged is not enough.
-static void allow_recent(struct flow_reclaim *reclaim)
+// The marks span twice as many entries as are finished now.
+void finished_review(struct finished *finished, uint32_t now_ms)
 {
+    const uint32_t total = finished->entries + finished->freed;
+    const uint32_t spacing = 2 * finished->entries / FINISHED_MARKS + 1;
+    if (total - finished->marks[finished->last_mark].total >= spacing) {
+        finished->last_mark = (finished->last_mark + 1) % FINISHED_MARKS;
+        finished->marks[finished->last_mark] = (struct finished_mark){now_ms, total};
+    }
+    const uint32_t oldest_ms =
+        time_before_latest(finished, finished->entries - finished->entries / 4);
+    if (now_ms - oldest_ms < now_ms - finished->oldest_ms)
+        finished->oldest_ms = oldest_ms;
+    finished->review_at = total + finished->freed + spacing;
+}
+
+// Frees finished flows that have been silent for `age_ms`. Returns true if that was enough.
+static bool search(struct stage *stage, const struct finished_demand *demand, uint32_t age_ms,
+                   struct flow_reclaim *reclaim)
+{
+    const uint32_t *timeouts_ms = stage->tables->timeouts_ms;
+    if (flow_table_used(stage->flows) <= reclaim->used_max)
+        return true;
     for (uint32_t states = FLOW_FINISHED_STATES; states;) {
         const size_t state = bitset_pop(&states);
-        reclaim->within_ms[false][state] = INT32_MAX;
-        if (state != FLOW_TCP_RESET)
-            reclaim->within_ms[true][state] = INT32_MAX;
+        reclaim->within_ms[false][state] = reclaim->within_ms[true][state] =
+            age_ms > 0 ? (int32_t)minus(timeouts_ms[state], age_ms) : INT32_MAX;
     }
+    // A two-way connection cannot do without its entry, so a RST that may be forged is not enough.
+    if (age_ms < TCP_TRIAL_MS)
+        reclaim->within_ms[true][FLOW_TCP_RESET] =
+            (int32_t)minus(timeouts_ms[FLOW_TCP_RESET], TCP_TRIAL_MS);
+    if (demand->one_way)
+        flow_burst_reclaim(stage->flows, demand->keys, demand->one_way, reclaim);
+    flow_reclaim(stage->flows, &stage->finished->hand, reclaim);
+    return flow_table_used(stage->flows) <= reclaim->used_max;
 }
 
-// Returns true if it has freed a flow.
-static bool search(struct flow_table *flows, const struct finished_demand *demand,
-                   struct flow_hand *hand, const struct flow_reclaim *reclaim)
+// Returns the number of entries above which the oldest flows go, although new ones would still fit.
+// Until PROBATION_ANSWER_MS, a second query from the same port may wait for its answer.
+static uint32_t soft_limit(const struct stage *stage, uint32_t age_ms, uint32_t count)
 {
-    const uint32_t used = flow_table_used(flows);
-    if (demand->one_way)
-        flow_burst_reclaim(flows, demand->keys, demand->one_way, reclaim);
-    flow_reclaim(flows, hand, reclaim);
-    return flow_table_used(flows) < used;
+    const uint32_t capacity = flow_table_capacity(stage->flows);
+    if (age_ms >= PROBATION_ANSWER_MS && stage->finished->searched_ms != stage->now_ms)
+        return minus(FINISHED_CROWDED(capacity), 2 * count);
+    if (stage->finished->entries > capacity / PLENTY_ONE_IN)
+        return minus(PRESSURE_ONE_WAY_MAX(capacity), 2 * count);
+    return capacity;
 }
 
 void finished_make_room(struct stage *stage, const struct finished_demand *demand,
                         uint32_t used_max)
 {
     struct finished *finished = stage->finished;
-    const uint32_t capacity = flow_table_capacity(stage->flows), count = demand->count;
     if (finished->entries == 0)
         return;
+    finished_turn(finished, stage->now_ms);
+    const uint32_t *timeouts_ms = stage->tables->timeouts_ms;
+    const uint32_t longest_ms =
+        RTE_MAX(timeouts_ms[FLOW_TCP_CLOSING], timeouts_ms[FLOW_UDP_ANSWERED]);
+    const uint32_t age_ms = RTE_MIN(stage->now_ms - finished->oldest_ms, longest_ms);
     struct flow_reclaim reclaim = {.now_ms = stage->now_ms,
-                                   .steps = count * STEPS_PER_FLOW,
-                                   .used_max = minus(FINISHED_CROWDED(capacity), 2 * count)};
-    allow_old(stage->tables, &reclaim);
-    const bool has_found = finished->misses % MISSES_PERIOD < MISSES_MAX &&
-                           search(stage->flows, demand, &finished->old, &reclaim);
-    finished->misses = has_found ? 0 : finished->misses + count;
-    reclaim.steps = STEPS_MAX;
-    reclaim.used_max = used_max;
-    if (finished->entries > capacity / PLENTY_ONE_IN)
-        reclaim.used_max = RTE_MIN(used_max, minus(PRESSURE_ONE_WAY_MAX(capacity), 2 * count));
-    if (finished->entries == 0 || flow_table_used(stage->flows) <= reclaim.used_max)
+                                   .steps = STEPS_MAX / 4,
+                                   .used_max =
+                                       RTE_MIN(used_max, soft_limit(stage, age_ms, demand->count))};
+    if (search(stage, demand, age_ms, &reclaim))
         return;
-    allow_recent(&reclaim);
-    search(stage->flows, demand, &finished->recent, &reclaim);
+    finished->searched_ms = stage->now_ms;
+    // Flows are younger than the marks say if they have had packets since they finished.
+    finished->oldest_ms = stage->now_ms - age_ms / 8 * 7;
+    // Younger ones go only if the new flow would be refused.
+    reclaim.used_max = used_max;
+    if (search(stage, demand, age_ms / 2, &reclaim))
+        return;
+    reclaim.steps = STEPS_MAX;
+    search(stage, demand, 0, &reclaim);
     while (flow_table_used(stage->flows) > used_max && finished->latest_count > 0) {
         const uint32_t at = (finished->latest_end - finished->latest_count--) % FINISHED_LATEST;
         flow_reclaim_pair(stage->flows, finished->latest[at], &reclaim);

@@ -1,28 +1,46 @@
 // Finished flows: closed or reset connections, and UDP exchanges that the server has answered. They
 // stay in the table for late packets, but are no load on their server, and give way when the table
-// needs the room. One worker owns this state. docs/design/packet-plane.md#embryonic-flows
+// needs the room. One worker owns this state. docs/design/packet-plane.md#finished-flows
 #pragma once
 
 #include "dataplane/packet/context/counters.h"
 #include "dataplane/packet/flow/burst.h"
 
-// Above this many entries, new flows replace flows that finished some time ago.
+// Above this many entries, new flows replace the oldest finished flows.
 #define FINISHED_CROWDED(capacity) ((capacity) - (capacity) / 16 * 3)
 
 #define FINISHED_LATEST 1024U
+#define FINISHED_MARKS  64U
 
 struct stage;
 
 struct finished {
-    uint32_t entries;        // of the flow table
-    struct flow_hand old;    // looks for flows that finished some time ago
-    struct flow_hand recent; // looks for any finished flow
-    uint32_t misses;         // new flows since `old` last found one
+    uint32_t entries; // of the flow table
+    uint32_t freed;   // entries that have left it as finished ones; wraps
+    struct flow_hand hand;
+    uint32_t searched_ms; // when a search that could wait last found too little
+    // How many entries had finished by which time, in a circular queue.
+    struct finished_mark {
+        uint32_t time_ms, total;
+    } marks[FINISHED_MARKS];
+    uint32_t last_mark;
+    uint32_t review_at; // see finished_turn()
+    uint32_t oldest_ms; // the oldest quarter had finished by then
     // The records of the two-way flows that finished last, in a circular queue. In a table that is
-    // full of active flows, the hands would take too long to find these.
+    // full of active flows, the hand would take too long to find these.
     uint32_t latest[FINISHED_LATEST];
     uint32_t latest_end, latest_count;
 };
+
+// Adds a mark if one is due, and updates `oldest_ms`.
+void finished_review(struct finished *finished, uint32_t now_ms);
+
+// Call once a turn. The sum rises both when an entry finishes and when it is freed.
+static inline void finished_turn(struct finished *finished, uint32_t now_ms)
+{
+    if ((int32_t)(finished->entries + 2 * finished->freed - finished->review_at) >= 0)
+        finished_review(finished, now_ms);
+}
 
 // Counts an imported flow as finished or active.
 void finished_count_import(struct stage *stage, uint16_t service, const struct flow *flow);

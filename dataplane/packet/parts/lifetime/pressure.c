@@ -201,6 +201,7 @@ static void decide(struct stage *stage, uint32_t elapsed_ms)
 
 void pressure_turn(struct stage *stage)
 {
+    finished_turn(stage->finished, stage->now_ms);
     uint32_t elapsed_ms = stage->now_ms - stage->pressure->looked_ms;
     if (__builtin_expect(elapsed_ms < PRESSURE_PERIOD_MS, 1))
         return;

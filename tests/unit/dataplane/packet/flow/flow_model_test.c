@@ -220,7 +220,7 @@ static void reclaim(struct run *run)
         flow_burst_set_key(run->table, &burst, i, &key);
     }
     flow_burst_reclaim(run->table, &burst, (uint32_t)random_next(&run->random), &run->reclaim);
-    flow_reclaim(run->table, &(struct flow_hand){.record = 0}, &run->reclaim);
+    flow_reclaim(run->table, &(struct flow_hand){0}, &run->reclaim);
     assert_true(run->used + 1 >= used_max); // a two-way flow frees two entries
     for (uint32_t key = 0; run->used > used_max && key < KEYS; key++)
         assert_false(may_go(run, key));
