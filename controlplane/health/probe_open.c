@@ -41,6 +41,7 @@ static bool prepare_via_vip(const struct probe *probe, int fd, int family)
         return false;
     return (family == AF_INET ? set_option(fd, IPPROTO_IP, IP_TTL, VIA_VIP_TTL)
                               : set_option(fd, IPPROTO_IPV6, IPV6_UNICAST_HOPS, VIA_VIP_TTL)) &&
+           set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1) && // probes of different VIPs share a port
            bind_to_id(fd, &probe->via);
 }
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/containers/container.h"
 #include "base/hash/siphash.h"
@@ -16,6 +17,22 @@
 #define POSTPONE_NS (50 * TICK_NS)
 #define RELAXED     5u // intervals between checks of a target that three other nodes check
 #define SELF        1u // our bit
+
+#define VIP_GAP_NS (NANOSECONDS_PER_SECOND / VIA_VIP_PROBES_PER_SECOND)
+#define VIP_BURST  16U
+
+// A probe of a server with `via-vip`. It has no pointers, because it may outlast the configuration.
+struct vip_probe {
+    uint64_t target; // key; 0: a reload has made the result worthless
+    struct ip_address address;
+    uint16_t id;
+    bool is_own_address;
+    bool under_way;
+};
+
+struct due_queue {
+    struct target *first, *last;
+};
 
 struct member {
     char name[CONFIG_NAME_SIZE];
@@ -31,7 +48,11 @@ struct targets {
     uint32_t unresolved;                // targets
     void *states[CONFIG_HEALTH_CHECKS]; // owned; of the types of checks
     struct timer_wheel wheel;
-    struct target *first_due, **last_due;
+    struct due_queue due, due_via_vip;
+    struct vip_probe vip_probes[VIP_PROBES_MAX]; // by their keys
+    uint32_t vip_probe_count;                    // under way
+    uint32_t vip_servers;
+    uint64_t vip_paced_ns; // when the probes so far would have begun at an even pace
     struct target *first_changed, **last_changed;
     struct member members[SHARE_MEMBERS_MAX]; // the first is this one
     uint64_t numbers[SHARE_MEMBERS_MAX];      // by which servers are shared
@@ -48,7 +69,6 @@ enum error targets_create(const char *name, uint64_t seed, uint64_t now_ns,
         return ERROR_NO_MEMORY;
     made->random = random_from_seed(seed);
     timer_wheel_init(&made->wheel, TICK_NS, now_ns);
-    made->last_due = &made->first_due;
     made->last_changed = &made->first_changed;
     snprintf(made->members[0].name, CONFIG_NAME_SIZE, "%s", name);
     made->numbers[0] = siphash_text(0, name);
@@ -78,7 +98,7 @@ void targets_destroy(struct targets *targets)
             check_type_of(i)->fini(targets->states[i]);
         free(targets->states[i]);
     }
-    free(targets->all);
+    targets_free(targets->all, targets->count);
     config_destroy(targets->config);
     free(targets);
 }
@@ -93,25 +113,30 @@ static void is_due(struct timer *timer, uint64_t now_ns, void *context)
         return;
     target->is_due = true;
     target->next_due = NULL;
-    *targets->last_due = target;
-    targets->last_due = &target->next_due;
+    struct due_queue *queue = target->round.config ? &targets->due_via_vip : &targets->due;
+    *(queue->first ? &queue->last->next_due : &queue->first) = target;
+    queue->last = target;
+}
+
+static struct target *pop_due(struct due_queue *queue)
+{
+    struct target *target = queue->first;
+    queue->first = target->next_due;
+    target->is_due = false;
+    return target;
 }
 
 const struct target *targets_due(struct targets *targets)
 {
-    struct target *target = targets->first_due;
-    if (!target)
+    if (!targets->due.first)
         return NULL;
-    targets->first_due = target->next_due;
-    if (!targets->first_due)
-        targets->last_due = &targets->first_due;
-    target->is_due = false;
-    target->under_way = true;
-    return target;
+    targets->due.first->under_way = true;
+    return pop_due(&targets->due);
 }
 
 void targets_note_change(struct targets *targets, struct target *target)
 {
+    target->is_quiet = false;
     if (target->is_changed)
         return;
     target->is_changed = true;
@@ -138,6 +163,12 @@ void targets_check_at(struct targets *targets, struct target *target, uint64_t d
     timer_start(&targets->wheel, &target->timer, due_ns);
 }
 
+static void check_early(struct targets *targets, struct target *target, uint64_t due_ns)
+{
+    vip_round_hurry(&target->round, due_ns);
+    targets_check_at(targets, target, due_ns);
+}
+
 // ---- Who checks, and what comes of it.
 
 static void decide(struct targets *targets, struct target *target, uint64_t now_ns)
@@ -150,12 +181,15 @@ static void decide(struct targets *targets, struct target *target, uint64_t now_
     targets_note_change(targets, target);
 }
 
-static uint64_t pause_ns(struct targets *targets, const struct target *target)
+static uint64_t pause_ns(struct targets *targets, const struct target *target,
+                         const struct judge *judge)
 {
-    bool relaxed = !target->has_peers && !(target->checkers & SELF) && target->own.against == 0 &&
+    bool relaxed = !target->has_peers && !(target->checkers & SELF) && judge->against == 0 &&
                    target->verdict != HEALTH_UNKNOWN &&
                    share_verdict(target->states, target->checkers) == target->verdict;
-    return judge_pause_ns(&target->own, target->how, &targets->random) * (relaxed ? RELAXED : 1);
+    // While a server is down, the other nodes' news says nothing about its single VIP addresses.
+    relaxed &= target->round.count <= 1 || target->verdict == HEALTH_UP;
+    return judge_pause_ns(judge, target->how, &targets->random) * (relaxed ? RELAXED : 1);
 }
 
 static void share(struct targets *targets, struct target *target, uint64_t now_ns)
@@ -167,7 +201,7 @@ static void share(struct targets *targets, struct target *target, uint64_t now_n
         return;
     uint64_t soon_ns = now_ns + judge_first_ns(target->how, &targets->random);
     if (before != 0 && soon_ns < target->due_ns) // this node replaces another checker
-        targets_check_at(targets, target, soon_ns);
+        check_early(targets, target, soon_ns);
 }
 
 static void share_all(struct targets *targets, uint64_t now_ns)
@@ -229,34 +263,159 @@ bool targets_fall_back(struct targets *targets, uint64_t key, const char *failur
     return target->checks_fallback;
 }
 
-static bool is_down_after_failure(const struct target *target)
+// ---- Probes via VIPs.
+
+static void schedule_vips(struct targets *targets, struct target *target, uint64_t now_ns)
 {
-    struct judge judge = target->own;
-    judge_take(&judge, target->how, false);
-    return judge.state == HEALTH_DOWN;
+    uint64_t due_ns;
+    if (!vip_round_next(&target->round, targets->vip_servers, &due_ns))
+        return;
+    if (due_ns <= now_ns)
+        is_due(&target->timer, now_ns, targets);
+    else
+        targets_check_at(targets, target, due_ns);
 }
+
+// Returns when the next probe may begin.
+static uint64_t vip_gate_ns(const struct targets *targets)
+{
+    if (!targets->due_via_vip.first || targets->vip_probe_count == VIP_PROBES_MAX)
+        return UINT64_MAX;
+    return targets->vip_paced_ns - MIN(targets->vip_paced_ns, (uint64_t)VIP_BURST * VIP_GAP_NS);
+}
+
+static void begin_vip_probe(struct targets *targets, struct target *target, struct vip_check *check,
+                            struct probe_request *request, uint64_t now_ns)
+{
+    *request = (struct probe_request){.at = target->at};
+    while (targets->vip_probes[request->key].under_way)
+        request->key++;
+    if (check->address) {
+        request->at.address = *check->address;
+        request->via =
+            (struct probe_via){.is_set = true,
+                               .id = target->round.id,
+                               .source = *config_via_vip_source(targets->config, check->address)};
+    }
+    targets->vip_probes[request->key] = (struct vip_probe){.target = target->key,
+                                                           .address = request->at.address,
+                                                           .id = target->round.id,
+                                                           .is_own_address = !check->address,
+                                                           .under_way = true};
+    targets->vip_probe_count++;
+    targets->vip_paced_ns = MAX(targets->vip_paced_ns, now_ns) + VIP_GAP_NS;
+    vip_round_begin(&target->round, check, targets->vip_servers, now_ns);
+}
+
+const struct target *targets_due_via_vip(struct targets *targets, struct probe_request *request,
+                                         uint64_t now_ns)
+{
+    while (vip_gate_ns(targets) <= now_ns) {
+        struct target *target = pop_due(&targets->due_via_vip);
+        uint64_t due_ns;
+        struct vip_check *check = vip_round_next(&target->round, targets->vip_servers, &due_ns);
+        if (due_ns <= now_ns)
+            begin_vip_probe(targets, target, check, request, now_ns);
+        schedule_vips(targets, target, now_ns);
+        if (due_ns <= now_ns)
+            return target;
+    }
+    return NULL;
+}
+
+// Returns NULL if a reload has removed the probe's server or address, or changed its path.
+static struct vip_check *find_vip_check(struct targets *targets, const struct vip_probe *probe,
+                                        struct target **target)
+{
+    *target = targets_find(targets->all, targets->count, probe->target);
+    if (!*target || (*target)->round.id != probe->id)
+        return NULL;
+    return vip_round_find(&(*target)->round, probe->is_own_address ? NULL : &probe->address);
+}
+
+static bool is_vip_probe(const struct targets *targets, uint64_t key)
+{
+    return key < VIP_PROBES_MAX && targets->vip_probes[key].under_way;
+}
+
+static struct vip_check *end_vip_probe(struct targets *targets, uint64_t key,
+                                       struct target **target)
+{
+    struct vip_check *check = find_vip_check(targets, &targets->vip_probes[key], target);
+    targets->vip_probes[key] = (struct vip_probe){.under_way = false};
+    targets->vip_probe_count--;
+    if (check)
+        check->under_way = false;
+    return check;
+}
+
+static void summarize_vips(struct targets *targets, struct target *target, uint64_t now_ns)
+{
+    vip_round_explain(&target->round, target->reason);
+    target->own.state = vip_round_verdict(&target->round, target->verdict);
+    if (target->own.state != target->verdict)
+        targets_announce(targets, target, now_ns);
+}
+
+static void judge_vip_probe(struct targets *targets, uint64_t key, const char *failure,
+                            uint64_t now_ns)
+{
+    struct target *target;
+    struct vip_check *check = end_vip_probe(targets, key, &target);
+    if (!check)
+        return;
+    if (vip_round_take(&target->round, check, failure, now_ns) &&
+        target->verdict != HEALTH_UNKNOWN && !target->is_changed) {
+        targets_note_change(targets, target);
+        target->is_quiet = true;
+    }
+    summarize_vips(targets, target, now_ns);
+    if (check->address)
+        check->due_ns = now_ns + pause_ns(targets, target, &check->judge);
+    schedule_vips(targets, target, now_ns);
+}
+
+// Connects the probes under way to a new configuration, which may also have removed a failing VIP.
+static void adopt_vip_probes(struct targets *targets, uint64_t now_ns)
+{
+    struct target *target;
+    for (size_t i = 0; i < VIP_PROBES_MAX; i++) {
+        struct vip_check *check = find_vip_check(targets, &targets->vip_probes[i], &target);
+        if (check)
+            check->under_way = true;
+        else
+            targets->vip_probes[i].target = 0;
+    }
+    targets->vip_servers = 0;
+    for (uint32_t i = 0; i < targets->count; i++) {
+        target = &targets->all[i];
+        if (!target->round.config)
+            continue;
+        targets->vip_servers++;
+        summarize_vips(targets, target, now_ns);
+        targets_check_at(targets, target, now_ns);
+    }
+}
+
+// ---- Results.
 
 void targets_judge(struct targets *targets, uint64_t key, const void *result, const char *failure,
                    uint64_t now_ns)
 {
+    if (is_vip_probe(targets, key)) {
+        judge_vip_probe(targets, key, failure, now_ns);
+        return;
+    }
     struct target *target = end_check(targets, key);
-    char reason[VIP_ROUND_REASON_SIZE];
     if (!target)
         return;
-    if (target->round.config) {
-        if (!vip_round_take(&target->round, failure, is_down_after_failure(target), reason)) {
-            targets_check_at(targets, target, now_ns);
-            return;
-        }
-        failure = reason[0] ? reason : NULL;
-    }
     if (failure)
         keep_reason(target, failure);
     if (result)
         check_type_of(target->how->check)->judge(targets, target, result, now_ns);
     else if (judge_take(&target->own, target->how, !failure))
         targets_announce(targets, target, now_ns);
-    targets_check_at(targets, target, now_ns + pause_ns(targets, target));
+    targets_check_at(targets, target, now_ns + pause_ns(targets, target, &target->own));
 }
 
 void *targets_state_of(struct targets *targets, enum config_health_check check)
@@ -264,24 +423,36 @@ void *targets_state_of(struct targets *targets, enum config_health_check check)
     return targets->states[check];
 }
 
-void targets_postpone(struct targets *targets, uint64_t key, uint64_t now_ns)
+// Ends a check without a result. Returns its target, or NULL.
+static struct target *repeat_check(struct targets *targets, uint64_t key, bool soon,
+                                   uint64_t now_ns)
 {
     struct target *target = targets_find(targets->all, targets->count, key);
+    struct vip_check *check =
+        is_vip_probe(targets, key) ? end_vip_probe(targets, key, &target) : NULL;
     if (!target)
-        return;
+        return NULL;
+    const uint64_t due_ns = now_ns + (soon ? POSTPONE_NS : target->how->interval_ns);
     target->under_way = false;
-    targets_check_at(targets, target, now_ns + POSTPONE_NS);
+    if (check) {
+        check->due_ns = due_ns;
+        schedule_vips(targets, target, now_ns);
+    } else {
+        targets_check_at(targets, target, due_ns);
+    }
+    return target;
+}
+
+void targets_postpone(struct targets *targets, uint64_t key, uint64_t now_ns)
+{
+    repeat_check(targets, key, true, now_ns);
 }
 
 void targets_skip(struct targets *targets, uint64_t key, const char *why, uint64_t now_ns)
 {
-    struct target *target = targets_find(targets->all, targets->count, key);
-    if (!target)
-        return;
-    target->under_way = false;
-    if (why)
+    struct target *target = repeat_check(targets, key, false, now_ns);
+    if (target && why && target->verdict != HEALTH_DOWN)
         keep_reason(target, why);
-    targets_check_at(targets, target, now_ns + target->how->interval_ns);
 }
 
 void targets_hint(struct targets *targets, const char *pool, const char *member, uint64_t now_ns)
@@ -289,7 +460,7 @@ void targets_hint(struct targets *targets, const char *pool, const char *member,
     for (uint32_t i = 0; i < targets->count; i++) {
         struct target *target = &targets->all[i];
         if (strcmp(target->member, member) == 0 && strcmp(target->pool, pool) == 0)
-            targets_check_at(targets, target, now_ns);
+            check_early(targets, target, now_ns);
     }
 }
 
@@ -310,7 +481,7 @@ static void keep(struct target *target, const struct target *before)
     target->under_way = before->under_way;
     target->due_ns = before->due_ns;
     target->checks_fallback = before->checks_fallback && target->has_fallback;
-    if (target->round.config && before->under_way)
+    if (target->round.config)
         vip_round_keep(&target->round, &before->round);
 }
 
@@ -336,12 +507,11 @@ enum error targets_use(struct targets *targets, struct config *config,
     if (error)
         return error;
     if ((error = follow_renames(targets, config))) {
-        free(all);
+        targets_free(all, count);
         return error;
     }
     timer_wheel_init(&targets->wheel, TICK_NS, now_ns);
-    targets->first_due = targets->first_changed = NULL;
-    targets->last_due = &targets->first_due;
+    targets->due.first = targets->due_via_vip.first = targets->first_changed = NULL;
     targets->last_changed = &targets->first_changed;
     memset(targets->counts, 0, sizeof(targets->counts));
     targets->unresolved = 0;
@@ -365,12 +535,13 @@ enum error targets_use(struct targets *targets, struct config *config,
         if (check_type_of(i)->adopt)
             check_type_of(i)->adopt(targets, all, count);
     }
-    free(targets->all);
+    targets_free(targets->all, targets->count);
     config_destroy(targets->config);
     targets->config = config;
     targets->all = all;
     targets->count = count;
     targets->whole_ns = now_ns;
+    adopt_vip_probes(targets, now_ns);
     share_all(targets, now_ns);
     return ERROR_NONE;
 }
@@ -416,7 +587,7 @@ static void take_entry(struct targets *targets, uint32_t member, const struct ne
     target->states[member] = (uint8_t)entry->state;
     if (changed && entry->state != HEALTH_UNKNOWN && entry->state != target->own.state &&
         !target->under_way)
-        targets_check_at(targets, target, now_ns);
+        check_early(targets, target, now_ns);
 }
 
 static void forget_holdings(struct targets *targets, uint32_t member)
@@ -504,7 +675,8 @@ uint64_t targets_turn(struct targets *targets, uint64_t now_ns)
     miss_members(targets, now_ns);
     timer_wheel_advance(&targets->wheel, now_ns, targets);
     uint64_t due_ns = timer_wheel_idle_until_ns(&targets->wheel);
-    if (targets->first_due || targets->news.size > 0)
+    due_ns = MIN(due_ns, MAX(vip_gate_ns(targets), now_ns));
+    if (targets->due.first || targets->news.size > 0)
         return now_ns;
     if (targets->whole_ns < due_ns)
         due_ns = targets->whole_ns;

@@ -50,6 +50,8 @@ struct target {
     struct timer timer;
     struct target *next_due, *next_changed;
     bool is_due, is_changed;
+    bool is_quiet; // while `is_changed`: only details of `round` have changed, which need no log
+                   // line
 };
 
 struct targets;
@@ -84,6 +86,12 @@ uint64_t targets_turn(struct targets *targets, uint64_t now_ns);
 // The next one to be checked, which is under way from then on, until targets_judge() or
 // targets_postpone(). NULL: none.
 const struct target *targets_due(struct targets *targets);
+
+// The same for servers with `via-vip`, which have several probes under way. Sets the `key`, `at`
+// and `via` of the request. The key is below VIP_PROBES_MAX, and stands for the target's from then
+// on.
+const struct target *targets_due_via_vip(struct targets *targets, struct probe_request *request,
+                                         uint64_t now_ns);
 
 // Takes the result of a check first. Returns true if it does not count, because the check is due
 // again at the fallback address.

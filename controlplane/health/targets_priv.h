@@ -9,6 +9,7 @@
 // identifies this node. ERROR_NO_MEMORY.
 enum error targets_read(const struct config *config, const struct targets_hosts *hosts,
                         uint64_t node, struct target **all, uint32_t *count);
+void targets_free(struct target *all, uint32_t count);
 
 // Gives targets the names and keys that they have after `renames`, and sorts them again. Their
 // timers and lists are invalid afterwards.

@@ -66,6 +66,8 @@ struct list {
     uint16_t port;      // `health-port` of the server that is being added; 0: none
     struct target *all; // NULL while the targets are only counted
     uint32_t count;
+    const struct ip_address *vips[CONFIG_VIPS_MAX]; // of the pool that is being added
+    enum error error;
 };
 
 static uint64_t full_key(const struct target *target, uint64_t node)
@@ -90,6 +92,10 @@ static void add(struct list *list, struct target target)
     if (list->port != 0 && !target.at.path)
         target.at.port = list->port;
     target.key = full_key(&target, list->node);
+    if (target.round.config && list->hosts && list->hosts->ids)
+        target.round.id = list->hosts->find_id(list->hosts->ids, target.pool, target.member);
+    if (target.round.config && !list->error)
+        list->error = vip_round_init(&target.round, list->vips);
     list->all[target.place] = target;
 }
 
@@ -141,20 +147,11 @@ void targets_rename(struct target *all, uint32_t count, const struct config_rena
     qsort(all, count, sizeof(*all), by_key);
 }
 
-static struct vip_round first_round(const struct config *config, uint32_t index, const char *server,
-                                    const struct targets_hosts *hosts)
-{
-    const struct config_pool *pool = &config->pools[index];
-    if (!config_checks_via_vip(pool))
-        return (struct vip_round){0};
-    return vip_round_start(
-        config, index, hosts && hosts->ids ? hosts->find_id(hosts->ids, pool->name, server) : 0);
-}
-
 static void read_pool(const struct config *config, uint32_t index, struct list *list)
 {
     const struct config_pool *pool = &config->pools[index];
     uint16_t port = config_pool_port(config, index);
+    const uint32_t vips = config_via_vip_addresses(config, index, list->vips);
     for (uint32_t i = 0; pool->health.check && i < pool->member_count; i++) {
         const struct config_member *member = &pool->members[i];
         if (member->state == CONFIG_MEMBER_MAINTENANCE)
@@ -164,7 +161,7 @@ static void read_pool(const struct config *config, uint32_t index, struct list *
                 .pool = pool->name,
                 .member = member->name,
                 .how = &pool->health,
-                .round = first_round(config, index, member->name, list->hosts),
+                .round = {.config = vips > 0 ? config : NULL, .pool = index, .count = vips},
                 .proxy_header = pool->client_address == CONFIG_CLIENT_ADDRESS_PROXY_V2,
                 .at = {.address = member->address, .port = member->port ? member->port : port}});
     }
@@ -200,6 +197,13 @@ static void read_all(const struct config *config, struct list *list)
         read_backend(config, &config->backends[i], list);
 }
 
+void targets_free(struct target *all, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++)
+        vip_round_fini(&all[i].round);
+    free(all);
+}
+
 enum error targets_read(const struct config *config, const struct targets_hosts *hosts,
                         uint64_t node, struct target **all, uint32_t *count)
 {
@@ -209,6 +213,10 @@ enum error targets_read(const struct config *config, const struct targets_hosts 
     if (!list.all)
         return ERROR_NO_MEMORY;
     read_all(config, &list);
+    if (list.error) {
+        targets_free(list.all, list.count);
+        return list.error;
+    }
     qsort(list.all, list.count, sizeof(*list.all), by_key);
     *all = list.all;
     *count = list.count;

@@ -16,6 +16,11 @@ enum record_state {
     RECORD_DOWN,
 };
 
+struct health_vip {
+    uint64_t key; // of the address
+    enum record_state state;
+};
+
 enum error health_table_init(struct health_table *table, uint32_t slots)
 {
     *table = (struct health_table){.members = calloc(slots, sizeof(*table->members))};
@@ -24,8 +29,10 @@ enum error health_table_init(struct health_table *table, uint32_t slots)
 
 void health_table_fini(struct health_table *table)
 {
-    for (uint32_t slot = 0; slot < table->limit; slot++)
+    for (uint32_t slot = 0; slot < table->limit; slot++) {
         free(table->members[slot].addresses);
+        free(table->members[slot].vips);
+    }
     free(table->members);
 }
 
@@ -74,6 +81,15 @@ static bool is_down(const struct health *entry)
     return health_turns_down(entry->turns);
 }
 
+static bool serves_nothing(const struct health *entry)
+{
+    for (uint32_t i = 0; i < entry->vip_count; i++) {
+        if (entry->vips[i].state == RECORD_UP)
+            return false;
+    }
+    return is_down(entry);
+}
+
 // Returns true if the entry went down or came up.
 static bool set_state(struct health *entry, bool down, uint64_t now_ms)
 {
@@ -108,6 +124,9 @@ static void clear(struct health *entry)
     entry->turns = 0;
     entry->held = false;
     entry->checked = entry->known = entry->fresh = false;
+    free(entry->vips);
+    entry->vips = NULL;
+    entry->vip_count = 0;
 }
 
 static uint64_t address_key(const struct ip_address *address)
@@ -155,16 +174,22 @@ int health_compare_records(const void *left, const void *right)
     return (a->key > b->key) - (a->key < b->key);
 }
 
+static const struct health_record *find_saved(const struct health_context *context, uint64_t key)
+{
+    const struct health_record wanted = {.key = key};
+    if (!context || !context->saved)
+        return NULL;
+    return bsearch(&wanted, context->saved, context->saved_count, sizeof(wanted),
+                   health_compare_records);
+}
+
 // Starts the life of an entry, with its verdict from before a restart if there is one.
 static void begin(const struct health_table *table, const struct health *server,
                   struct health *entry)
 {
     const struct health_context *context = table->context;
-    const struct health_record wanted = {.key = record_key(server, entry)};
-    const struct health_record *saved = server->checked && context && context->saved
-                                            ? bsearch(&wanted, context->saved, context->saved_count,
-                                                      sizeof(wanted), health_compare_records)
-                                            : NULL;
+    const struct health_record *saved =
+        server->checked ? find_saved(context, record_key(server, entry)) : NULL;
     if (saved && server->required && !context->is_upgrade)
         saved = NULL; // the server may have been demoted since
     enum record_state state = saved ? saved->value % (1U << RECORD_STATE_BITS) : RECORD_HELD;
@@ -206,6 +231,43 @@ static void track_addresses(struct health_table *table, struct health *entry,
     health_announce(table);
 }
 
+// The search begins at `*position`, because a reload rarely changes the order of the VIPs.
+static enum record_state state_at_vip(const struct health *server, uint64_t key, uint32_t *position)
+{
+    for (uint32_t i = 0; i < server->vip_count; i++) {
+        if (server->vips[*position].key == key)
+            return server->vips[*position].state;
+        *position = (*position + 1) % server->vip_count;
+    }
+    return RECORD_UNCHECKED;
+}
+
+// Releases before 0.6.0 saved only the server's verdict.
+static enum record_state first_state_at_vip(const struct health_table *table,
+                                            const struct health *server, uint64_t key)
+{
+    const struct health_record *saved = find_saved(table->context, server->key ^ key);
+    if (saved)
+        return saved->value % (1U << RECORD_STATE_BITS);
+    return server->known && !is_down(server) ? RECORD_UP : RECORD_UNCHECKED;
+}
+
+// Without memory for its VIP addresses, a server has one verdict for all of them.
+static void track_vips(const struct health_table *table, struct health *entry,
+                       const struct health_server *server)
+{
+    struct health_vip *vips =
+        server->checked && server->vip_count > 0 ? calloc(server->vip_count, sizeof(*vips)) : NULL;
+    for (uint32_t i = 0, position = 0; vips && i < server->vip_count; i++) {
+        vips[i].key = address_key(server->vips[i]);
+        vips[i].state = entry->vips ? state_at_vip(entry, vips[i].key, &position)
+                                    : first_state_at_vip(table, entry, vips[i].key);
+    }
+    free(entry->vips);
+    entry->vips = vips;
+    entry->vip_count = vips ? server->vip_count : 0;
+}
+
 void health_track(struct health_table *table, uint32_t slot, const struct health_server *server)
 {
     struct health *entry = &table->members[slot];
@@ -219,6 +281,7 @@ void health_track(struct health_table *table, uint32_t slot, const struct health
         begin(table, entry, entry);
         health_announce(table);
     }
+    track_vips(table, entry, server);
     entry->round = table->round;
     entry->unresolved = server->endpoint.host && server->address_count == 0;
     if (server->checked && server->address_count > 0)
@@ -231,6 +294,8 @@ static void copy_verdict(struct health *entry, const struct health *from)
     entry->is_busy = from->is_busy;
     entry->known = from->known;
     entry->fresh = from->fresh;
+    for (uint32_t i = 0, position = 0; i < entry->vip_count; i++)
+        entry->vips[i].state = state_at_vip(from, entry->vips[i].key, &position);
     memcpy(entry->why, from->why, sizeof(entry->why));
     set_state(entry, is_down(from), from->since_ms);
 }
@@ -287,7 +352,7 @@ void health_forget(struct health_table *table, uint32_t slot)
 static bool is_serving(struct health *server)
 {
     for (struct health *entry = NULL; (entry = next_entry(server, entry));) {
-        if (!is_down(entry) && !entry->held && !entry->fresh)
+        if (!serves_nothing(entry) && !entry->held && !entry->fresh)
             return true;
     }
     return false;
@@ -324,14 +389,37 @@ bool health_review(struct health_table *table, uint32_t count,
 
 // ---- Verdicts.
 
+static bool fails_vip(const struct health *server, uint32_t vip)
+{
+    const enum record_state state =
+        vip < server->vip_count ? server->vips[vip].state : RECORD_UNCHECKED;
+    return state == RECORD_DOWN || (state != RECORD_UP && is_down(server));
+}
+
+// Returns true if the server went down or came up at some VIP address.
+static bool apply_to_vips(struct health *server, bool down, const char *letters)
+{
+    const bool has_letters = letters && strlen(letters) == server->vip_count;
+    bool changed = false;
+    for (uint32_t i = 0; i < server->vip_count; i++) {
+        if (has_letters && letters[i] != 'u' && letters[i] != 'd')
+            continue;
+        const bool fails = has_letters ? letters[i] == 'd' : down;
+        changed |= fails != fails_vip(server, i);
+        server->vips[i].state = fails ? RECORD_DOWN : RECORD_UP;
+    }
+    return changed;
+}
+
 // Returns true if the entry went down or came up. A held entry stays so until health_review(), so
 // that workers never see it usable on its way down.
-static bool apply(struct health *entry, const char *why, uint64_t now_ms)
+static bool apply(struct health *entry, const char *why, const char *vips, uint64_t now_ms)
 {
+    const bool changed = apply_to_vips(entry, why != NULL, vips);
     entry->known = true;
     if (why)
         keep_reason(entry, why);
-    return set_state(entry, why != NULL, now_ms);
+    return set_state(entry, why != NULL, now_ms) || changed;
 }
 
 static uint32_t apply_finding(const struct health_table *table, struct health *server,
@@ -347,7 +435,7 @@ static uint32_t apply_finding(const struct health_table *table, struct health *s
         // Set before the entry goes down and kept when it comes up, because workers read it later.
         if (finding->why)
             entry->is_busy = finding->is_busy;
-        changed += apply(entry, finding->why, now_ms);
+        changed += apply(entry, finding->why, finding->vips, now_ms);
     }
     summarize(server);
     return changed;
@@ -374,7 +462,7 @@ void health_hear(struct health_table *table, struct health_report *report,
             continue;
         for (struct health *entry = NULL; (entry = next_entry(&table->members[slot], entry));) {
             if (entry->report != table->reports)
-                changed += apply(entry, NULL, now_ms);
+                changed += apply(entry, NULL, NULL, now_ms);
         }
         summarize(&table->members[slot]);
     }
@@ -391,6 +479,23 @@ bool health_awaits_verdict(const struct health_table *table, uint32_t slot)
             return false;
     }
     return server->checked && !is_down(server);
+}
+
+bool health_fails_vip(const struct health_table *table, uint32_t slot, uint32_t vip)
+{
+    return fails_vip(&table->members[slot], vip);
+}
+
+bool health_awaits_vip(const struct health_table *table, uint32_t slot, uint32_t vip)
+{
+    const struct health *server = &table->members[slot];
+    return vip < server->vip_count && server->vips[vip].state == RECORD_UNCHECKED &&
+           table->context && table->context->checker_present;
+}
+
+bool health_serves_nothing(const struct health_table *table, uint32_t slot)
+{
+    return serves_nothing(&table->members[slot]);
 }
 
 static enum record_state record_state_of(const struct health *entry)
@@ -414,6 +519,10 @@ size_t health_export(const struct health_table *table, struct health_record *rec
                     .value = entry->since_ms << RECORD_STATE_BITS | record_state_of(entry)};
             count++;
         }
+        for (uint32_t i = 0; records && i < server->vip_count; i++)
+            records[count + i] = (struct health_record){.key = server->key ^ server->vips[i].key,
+                                                        .value = server->vips[i].state};
+        count += server->vip_count;
     }
     return count;
 }

@@ -35,6 +35,9 @@ struct health {
     struct health *_Atomic addresses;
     uint64_t since_ms;         // of the last turn, since the epoch
     char why[HEALTH_WHY_SIZE]; // reason for being down
+    // Owned; main thread. With `via-vip`, a server is down if it fails at any of these addresses.
+    struct health_vip *vips;
+    uint32_t vip_count;
 };
 
 // A verdict in the form that survives a restart.
@@ -77,6 +80,8 @@ struct health_table {
 struct health_finding {
     const char *pool, *member; // or a backend and its server
     const char *why;           // reason for being down; NULL: it is up
+    // A letter for each VIP address: `u` is up, `d` down, and any other changes nothing.
+    const char *vips;          // NULL: the finding applies to all
     struct ip_address address; // of a server with a host name, if `has_address`
     bool has_address;          // otherwise the finding applies to all addresses
     bool is_busy;              // it is down, but `reset-connections` does not apply
@@ -98,8 +103,10 @@ struct health_server {
     struct config_endpoint endpoint;
     bool checked;
     bool required;
-    const struct ip_address *addresses; // of `endpoint.host`
-    uint32_t address_count;             // at most HEALTH_ADDRESSES_MAX
+    const struct ip_address *addresses;   // of `endpoint.host`
+    uint32_t address_count;               // at most HEALTH_ADDRESSES_MAX
+    const struct ip_address *const *vips; // at which it is checked
+    uint32_t vip_count;
 };
 
 // For slots below `slots`. ERROR_NO_MEMORY.
@@ -144,6 +151,14 @@ void health_hear(struct health_table *table, struct health_report *report,
 // Returns true if the server is checked, and no check has found it or one of its addresses up yet.
 // A server that is down does not wait.
 bool health_awaits_verdict(const struct health_table *table, uint32_t slot);
+
+// `vip` is an index of the server's VIP addresses. An address without a verdict, or any other
+// index, has the state of the server.
+bool health_fails_vip(const struct health_table *table, uint32_t slot, uint32_t vip);
+// Returns true if that address has no verdict, and a checker is there to give one.
+bool health_awaits_vip(const struct health_table *table, uint32_t slot, uint32_t vip);
+// Returns true if the server is down, and passes at no VIP address.
+bool health_serves_nothing(const struct health_table *table, uint32_t slot);
 
 // Writes a record for each checked server or address, unless `records` is NULL. Returns their
 // number, which does not depend on the verdicts.

@@ -48,6 +48,16 @@ static enum tables_word said(void *context, const char *pool, const char *member
     return drained ? TABLES_DRAINED : TABLES_SERVES;
 }
 
+// In `down`, "pool/server@1 " fails only the pool's second VIP address.
+static bool fails_vip(void *context, const char *pool, const char *member, uint32_t address)
+{
+    const struct stage_rig *rig = context;
+    char name[3 * CONFIG_NAME_SIZE];
+    snprintf(name, sizeof(name), address == VIA_VIP_ANY ? "%s/%s@" : "%s/%s@%u ", pool, member,
+             address);
+    return rig->down && strstr(rig->down, name);
+}
+
 static uint64_t member_flows(void *context, uint32_t slot)
 {
     const struct stage_rig *rig = context;
@@ -97,6 +107,7 @@ static struct tables_context context_of(struct stage_rig *rig)
         .now_ns = rig->now_ns,
         .wall_ms = rig->wall_ms,
         .said = said,
+        .fails_vip = fails_vip,
         .member_flows = member_flows,
         .service_flows = service_flows,
         .local_flows = local_flows,

@@ -41,11 +41,27 @@ static bool lacks_punt_interfaces(const struct health *health)
     return false;
 }
 
+// A timeout says nothing about a server whose replies the data plane has dropped meanwhile.
+static bool skip_for_drops(struct health *health, uint64_t key, const char *why)
+{
+    static struct log_limit limit = LOG_LIMIT(1, 60ull * NANOSECONDS_PER_SECOND);
+    static const char reason[] =
+        "this node dropped the reply: see weirctl show drops and punt.rate";
+    if (key >= VIP_PROBES_MAX || !why || !strstr(why, "timed out") ||
+        health_dropped_replies(health, health->vip_probes[key].id) <= health->vip_probes[key].drops)
+        return false;
+    log_limited(&limit, LOG_WARNING, "health check skipped", LOG_STRING("why", reason));
+    health->checks[HEALTH_SHORTAGE]++;
+    targets_skip(health->targets, key, reason, health->now_ns);
+    return true;
+}
+
 static void is_checked(void *context, uint64_t key, const char *why, bool is_shortage,
                        uint64_t took_ns)
 {
     struct health *health = context;
-    if (targets_fall_back(health->targets, key, why, health->now_ns))
+    if (targets_fall_back(health->targets, key, why, health->now_ns) ||
+        skip_for_drops(health, key, why))
         return;
     if (is_shortage) {
         skip_for_shortage(health, key, why);
@@ -257,7 +273,17 @@ static void take_reply(struct health *health, uint64_t now_ns)
     json_decref(reply);
 }
 
-static void add_verdict(const struct target *target, json_t *up, json_t *down)
+static json_t *verdicts_of_vips(const struct vip_round *round)
+{
+    static const char letters[] = {[HEALTH_UNKNOWN] = '?', [HEALTH_UP] = 'u', [HEALTH_DOWN] = 'd'};
+    char text[CONFIG_VIPS_MAX] = "";
+    for (uint32_t i = 0; i < round->count; i++)
+        text[i] = letters[round->checks[i].judge.state];
+    return json_stringn(text, round->count);
+}
+
+// Returns how much of SERVERS_MAX the entry takes.
+static uint32_t add_verdict(const struct target *target, json_t *up, json_t *down)
 {
     json_t *server = json_pack("{s:s, s:s}", "pool", target->pool, "member", target->member);
     char address[IP_TEXT_SIZE];
@@ -268,13 +294,18 @@ static void add_verdict(const struct target *target, json_t *up, json_t *down)
         json_object_set_new(server, "why", ipc_text(target->reason));
     if (target->verdict == HEALTH_DOWN && target->is_busy)
         json_object_set_new(server, "busy", json_true());
+    if (target->round.config)
+        json_object_set_new(server, "vips", verdicts_of_vips(&target->round));
     json_array_append_new(target->verdict == HEALTH_DOWN ? down : up, server);
+    return 1 + target->round.count / 128;
 }
 
 static void log_change(const struct target *target)
 {
     static struct log_limit limit = LOG_LIMIT(100, 10ull * NANOSECONDS_PER_SECOND);
     char address[HEALTH_ADDRESS_SIZE];
+    if (target->is_quiet)
+        return;
     health_format_address(target, address);
     if (target->verdict == HEALTH_DOWN)
         log_limited(&limit, LOG_WARNING, "server is down", LOG_STRING("pool", target->pool),
@@ -296,12 +327,12 @@ static void log_changes(struct health *health)
 static void collect_changes(struct health *health, json_t *up, json_t *down)
 {
     const struct target *target;
-    while (json_array_size(up) + json_array_size(down) < SERVERS_MAX &&
-           (target = targets_changed(health->targets))) {
-        if (health->change_ns == 0)
+    uint32_t used = 0;
+    while (used < SERVERS_MAX && (target = targets_changed(health->targets))) {
+        if (health->change_ns == 0 && !target->is_quiet)
             health->change_ns = target->since_ns;
         log_change(target);
-        add_verdict(target, up, down);
+        used += add_verdict(target, up, down);
     }
 }
 
@@ -311,10 +342,9 @@ static bool collect_all(struct health *health, json_t *up, json_t *down)
 {
     uint32_t count;
     const struct target *all = targets_all(health->targets, &count);
-    for (; health->tells_at < count && json_array_size(up) + json_array_size(down) < SERVERS_MAX;
-         health->tells_at++) {
+    for (uint32_t used = 0; health->tells_at < count && used < SERVERS_MAX; health->tells_at++) {
         if (all[health->tells_at].verdict != HEALTH_UNKNOWN)
-            add_verdict(&all[health->tells_at], up, down);
+            used += add_verdict(&all[health->tells_at], up, down);
     }
     health->tells_all = health->tells_at < count;
     return !health->tells_all && targets_all_known(health->targets);
@@ -391,6 +421,39 @@ static void turn_plane(struct health *health, uint64_t now_ns)
 
 // ---- The loop.
 
+// `request` has its `key`, `at` and `via`.
+static void begin_probe(struct health *health, const struct target *target,
+                        struct probe_request *request)
+{
+    request->pool = target->pool;
+    request->member = target->member;
+    request->how = target->how;
+    request->connections = target->connections;
+    request->certificate = target->certificate;
+    request->proxy_header = target->proxy_header;
+    enum error error = probes_begin(health->probes, request, health->now_ns);
+    if (error == ERROR_FULL)
+        targets_postpone(health->targets, request->key, health->now_ns);
+    else if (error)
+        skip_for_shortage(health, request->key,
+                          error == ERROR_SYSTEM ? strerror(errno) : error_text(error));
+}
+
+static void begin_checks_via_vips(struct health *health, uint64_t now_ns)
+{
+    const struct target *target;
+    struct probe_request request;
+    for (uint32_t i = 0;
+         i < BEGINS_MAX && (target = targets_due_via_vip(health->targets, &request, now_ns)); i++) {
+        health->vip_probes[request.key] = (struct health_vip_probe){
+            .id = request.via.id, .drops = health_dropped_replies(health, request.via.id)};
+        if (health->client && health->has_config)
+            begin_probe(health, target, &request);
+        else
+            targets_postpone(health->targets, request.key, now_ns); // its ID may have changed
+    }
+}
+
 static void begin_checks(struct health *health, uint64_t now_ns)
 {
     const struct target *target;
@@ -400,27 +463,10 @@ static void begin_checks(struct health *health, uint64_t now_ns)
             targets_skip(health->targets, target->key, "host name has no address", now_ns);
             continue;
         }
-        if (target->round.config && !(health->client && health->has_config)) {
-            targets_postpone(health->targets, target->key, now_ns); // its ID may have changed
-            continue;
-        }
-        struct probe_request request = {.key = target->key,
-                                        .pool = target->pool,
-                                        .member = target->member,
-                                        .at = target->at,
-                                        .how = target->how,
-                                        .connections = target->connections,
-                                        .certificate = target->certificate,
-                                        .proxy_header = target->proxy_header};
+        struct probe_request request = {.key = target->key, .at = target->at};
         if (target->checks_fallback)
             request.at.address = target->fallback;
-        vip_round_aim(&target->round, &request);
-        enum error error = probes_begin(health->probes, &request, now_ns);
-        if (error == ERROR_FULL)
-            targets_postpone(health->targets, target->key, now_ns);
-        else if (error)
-            skip_for_shortage(health, target->key,
-                              error == ERROR_SYSTEM ? strerror(errno) : error_text(error));
+        begin_probe(health, target, &request);
     }
 }
 
@@ -442,6 +488,7 @@ void health_turn(struct health *health, uint64_t now_ns)
     uint64_t look_ns = health_hints_look(health, &plane);
     targets_turn(health->targets, now_ns);
     begin_checks(health, now_ns);
+    begin_checks_via_vips(health, now_ns);
     uint64_t probes_ns = probes_turn(health->probes, now_ns);
     turn_plane(health, now_ns);
     struct span message = targets_tell(health->targets, now_ns);

@@ -99,3 +99,13 @@ uint64_t health_hints_look(struct health *health, const struct plane_view *plane
     health->look_ns = health->now_ns + LOOK_NS;
     return health->look_ns;
 }
+
+uint64_t health_dropped_replies(const struct health *health, uint16_t id)
+{
+    const struct plane_view plane = plane_view(health->options.plane);
+    struct source source;
+    if (!find_source(&plane, "weir_member_check_drops_total", &source) ||
+        id >= stats_reader_family(source.reader, source.family).capacity)
+        return 0;
+    return stats_reader_sum(source.reader, source.family, id);
+}

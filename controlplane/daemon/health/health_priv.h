@@ -59,6 +59,10 @@ struct health {
     uint64_t change_ns; // monotonic, of the oldest change that it was asked to take over; 0: none
     struct health_signal signals[HEALTH_SIGNALS];
     uint64_t look_ns; // when they are looked at again
+    struct health_vip_probe {
+        uint16_t id;              // of its server; 0: it goes to the server's own address
+        uint64_t drops;           // health_dropped_replies() when it began
+    } vip_probes[VIP_PROBES_MAX]; // by key
 
     uint64_t checks[HEALTH_OUTCOMES];
     uint64_t malformed; // messages of members that make no sense
@@ -74,3 +78,5 @@ void health_hints_begin(struct health *health, const struct plane_view *plane);
 void health_hints_end(struct health *health);
 // Returns when it wants to be called again.
 uint64_t health_hints_look(struct health *health, const struct plane_view *plane);
+// Returns how many replies to checks via a VIP the data plane has dropped, for a server's ID.
+uint64_t health_dropped_replies(const struct health *health, uint16_t id);

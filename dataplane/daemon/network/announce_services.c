@@ -94,17 +94,15 @@ static enum bgp_state listener_state(const struct config *config, uint32_t index
 uint32_t announce_collect_services(const struct daemon *daemon, struct bgp_service *services)
 {
     const struct config *config = daemon->config;
-    enum bgp_state pools[CONFIG_POOLS_MAX], backends[CONFIG_BACKENDS_MAX];
+    enum bgp_state vips[CONFIG_VIPS_MAX], backends[CONFIG_BACKENDS_MAX];
     uint32_t count = 0;
-    for (uint32_t i = 0; daemon->plane && i < config->pool_count; i++)
-        pools[i] = readiness_of_pool(daemon->plane, i);
+    if (daemon->plane)
+        readiness_of_vips(daemon->plane, vips);
     for (uint32_t i = 0; daemon->plane && i < config->vip_count; i++) {
         const struct config_vip *vip = &config->vips[i];
         bool has_link = readiness_has_client_link(daemon->plane, &vip->address);
-        services[count++] =
-            (struct bgp_service){.name = vip->name,
-                                 .address = vip->address,
-                                 .state = has_link ? pools[vip->pool] : BGP_NO_LINK};
+        services[count++] = (struct bgp_service){
+            .name = vip->name, .address = vip->address, .state = has_link ? vips[i] : BGP_NO_LINK};
     }
     if (config->bgp.listener_count > 0)
         examine_backends(daemon, backends);

@@ -8,6 +8,7 @@
 //
 // `pool` is a pool or a backend. `address` selects one address of a server that has a host name.
 // A server that is down with `"busy": true` keeps its connections.
+// `vips` has the verdicts of a server with `via-vip`, as struct health_finding describes.
 // With `all`, every server that is not named is up. `unknown` counts the named servers that are not
 // configured here. With `"more": true` the next request continues the same report, and `all` in the
 // last request spares the servers named in any of them.
@@ -25,7 +26,7 @@
 #include "dataplane/resilience/health.h"
 
 // Adds the members of one list. False: it is none, or one of them lacks a name, or a reason.
-static bool add_findings(struct health_report *report, const json_t *list, bool down)
+static bool add_findings(struct health_report *report, const json_t *list, bool down, bool outdated)
 {
     if (list && !json_is_array(list))
         return false;
@@ -37,6 +38,7 @@ static bool add_findings(struct health_report *report, const json_t *list, bool 
             .pool = get_text(item, "pool"),
             .member = get_text(item, "member"),
             .why = down ? get_text(item, "why") : NULL,
+            .vips = get_text(item, "vips"),
             .is_busy = get_flag(item, "busy"),
         };
         if (!finding.pool || !finding.member || (down && !finding.why))
@@ -44,7 +46,8 @@ static bool add_findings(struct health_report *report, const json_t *list, bool 
         if (address && (!json_is_string(address) ||
                         ip_parse(json_string_value(address), &finding.address) != ERROR_NONE))
             return false;
-        report->findings[report->count++] = finding;
+        if (!(finding.vips && outdated)) // its letters would stand for other addresses
+            report->findings[report->count++] = finding;
     }
     return true;
 }
@@ -97,7 +100,8 @@ void hear_health(void *context, const json_t *arguments, struct ipc_reply *reply
     };
     if (!report.findings)
         ipc_reply_error(reply, "failed", "free some memory on this machine", "out of memory");
-    else if (!add_findings(&report, down, true) || !add_findings(&report, up, false))
+    else if (!add_findings(&report, down, true, outdated) ||
+             !add_findings(&report, up, false, outdated))
         ipc_reply_error(reply, "invalid-arguments",
                         "docs/internals/control-socket.md describes the request",
                         "`down` and `up` are lists of {pool, member}, with an optional IP "

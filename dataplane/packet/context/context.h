@@ -94,6 +94,8 @@ struct stage {
     struct rate_budget neighbour_budgets[CONFIG_PORTS_MAX];
 
     const uint64_t *flow_counts[CONFIG_WORKERS_MAX]; // each worker's counters.members[0].flows
+
+    struct rate_budget check_budget; // of VERDICT_PUNT_CHECK
 };
 
 static inline enum probation_set probation_set_of(uint8_t protocol)

@@ -5,6 +5,7 @@
 
 #include <stdint.h>
 
+#include "base/config/features/health/via_vip.h"
 #include "base/config/model/model.h"
 #include "base/stats/stats.h"
 #include "base/wire/quic_lb.h"
@@ -91,6 +92,8 @@
     X(COUNTER_VIP_FINISHED, vip_finished, "weir_vip_finished_flows", STATS_GAUGE,                  \
       TABLES_SERVICE_SLOTS,                                                                        \
       "Closed connections and answered UDP flows of a VIP in the flow table.")                     \
+    X(COUNTER_CHECK_DROPS, check_drops, "weir_member_check_drops_total", STATS_COUNTER,            \
+      VIA_VIP_IDS, "Replies to a server's `via-vip` checks that this node dropped.")               \
     X(COUNTER_MEMBER_FINISHED, member_finished, "weir_member_finished_flows", STATS_GAUGE,         \
       TABLES_MEMBER_SLOTS,                                                                         \
       "Closed connections and answered UDP flows of a server in the flow table.")                  \

@@ -1,6 +1,7 @@
 stage_sources += files(
   'budget.c',
   'burst.c',
+  'check_replies.c',
   'counters.c',
   'drops.c',
   'handoff.c',

@@ -2,10 +2,12 @@
 
 #include <rte_ethdev.h>
 
+#include "dataplane/packet/context/check_replies.h"
 #include "dataplane/packet/context/handoff.h"
 #include "dataplane/packet/wire/vlan.h"
 
 #define PUNT_BURST_MIN 32
+#define CHECK_RATE_MIN (10ULL * VIA_VIP_PROBES_PER_SECOND) // packets a second
 
 // Adds the port's VLAN tag, and drops the packets that have no room for it.
 static void vlan_tag(struct stage *stage, const struct port *port, struct outbox *box)
@@ -42,6 +44,8 @@ static void send_to_worker(struct stage *stage, uint16_t worker,
                            const struct handoff_message *message)
 {
     if (!mailbox_put(stage->handoff[worker], message)) {
+        if (message->type == HANDOFF_PUNT)
+            check_note_drop(stage, message->packet);
         stage_drop(stage, message->packet, DROP_HANDOFF_FULL);
         return;
     }
@@ -123,8 +127,10 @@ static void flush_punt(struct stage *stage, uint16_t index)
     uint32_t sent =
         port_punt_send(port, (uint16_t)stage->worker, box->packets, (uint16_t)box->count);
     stats_add(&stage->counters.port_punted[index], sent);
-    for (uint32_t i = sent; i < box->count; i++)
+    for (uint32_t i = sent; i < box->count; i++) {
+        check_note_drop(stage, box->packets[i]);
         stage_drop(stage, box->packets[i], DROP_PUNT_FULL);
+    }
     box->count = 0;
 }
 
@@ -185,6 +191,20 @@ static void punt(struct stage *stage, const struct packet *packet, struct rate_b
         output_punt(stage, port, packet->mbuf);
 }
 
+// The reply enters the kernel where its check left, so it passes a strict reverse-path filter.
+static void punt_check(struct stage *stage, const struct packet *packet)
+{
+    const uint16_t port = packet->out_port;
+    const uint64_t rate = RTE_MAX(stage->tables->ports[port].punt_rate, CHECK_RATE_MIN);
+    if (!budget_take(&stage->check_budget, rate, rate / 10, stage->now_ms)) {
+        check_note_drop(stage, packet->mbuf);
+        stage_drop(stage, packet->mbuf, DROP_PUNT_RATE);
+        return;
+    }
+    memcpy(packet->frame, stage->ports[port]->mac.addr_bytes, WIRE_MAC_SIZE);
+    output_punt(stage, port, packet->mbuf);
+}
+
 static void hold(struct stage *stage, const struct packet *packet)
 {
     struct hold_message message = {
@@ -233,6 +253,9 @@ void output_dispatch(struct stage *stage, const struct packet *packet)
         break;
     case VERDICT_PUNT_NEIGHBOUR:
         punt(stage, packet, stage->neighbour_budgets);
+        break;
+    case VERDICT_PUNT_CHECK:
+        punt_check(stage, packet);
         break;
     case VERDICT_NONE: // no stage claimed it: not ours
     case VERDICT_PUNT:

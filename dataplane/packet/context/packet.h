@@ -20,6 +20,7 @@ enum verdict {
     VERDICT_HOLD,           // on out_port, once the MAC of next_hop is known
     VERDICT_PUNT,           // to the kernel, through in_port's TAP interface
     VERDICT_PUNT_NEIGHBOUR, // the same, ARP, neighbour discovery or VRRP
+    VERDICT_PUNT_CHECK,     // a reply to a health check: through out_port's TAP interface
     VERDICT_CONSUMED,       // it was for us and has been understood
     VERDICT_DELIVER,        // to the link of the stream worker `owner`
     VERDICT_HANDOFF,

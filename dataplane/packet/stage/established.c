@@ -15,7 +15,8 @@ static bool admit_reconnection(struct stage *stage, struct packet *packet, struc
 {
     const struct tables *tables = stage->tables;
     const struct tables_member *member = &tables->members[flow->member];
-    if (member->removed || member->weight == 0 || !tables->shares[flow->member].active) {
+    if (member->removed || member->weight == 0 ||
+        !tables_share_in(tables, tables->services[service].pool, flow->member)->active) {
         packet_drop(packet, DROP_PORT_REUSED);
         return false;
     }

@@ -244,7 +244,7 @@ static enum error compile(const struct config *config, const struct tables_conte
     if ((error = tables_compile_guests(&compiler)) ||
         (error = tables_compile_endpoints(&compiler)) || (error = compile_limits(&compiler)) ||
         (error = rules_compile(config, rules_before, context->rules, &created->rules, why)) ||
-        (error = tables_compile_plans(&compiler)))
+        (error = tables_compile_variants(&compiler)) || (error = tables_compile_plans(&compiler)))
         goto failed;
     free(compiler.endpoints);
     *tables = created;
@@ -306,6 +306,10 @@ void tables_destroy(void *thing)
         return;
     for (uint32_t i = 0; i < tables->pool_count; i++)
         tables_release_pool(tables->pools[i]);
+    for (struct tables_pool *variant; (variant = tables->variants);) {
+        tables->variants = variant->next_variant;
+        tables_release_pool(variant);
+    }
     free(tables->pools);
     free(tables->shares);
     free(tables->services);

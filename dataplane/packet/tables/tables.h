@@ -73,9 +73,16 @@ struct tables_share {
     bool standby;         // up and not drained, but other servers get the new flows
     bool displaced;       // a fallback server on standby: its flows leave as if it were removed
     bool current;         // with `failback: off`, the pool's server; it stays so while none is up
+    bool lacks_vip;       // not `down`, but it fails the checks of some VIP addresses
     uint8_t held_back;    // of its weight, in BALANCE_STEPS
     uint64_t returned_ns; // when it began to get flows, while it warms up; 0: it is warm
 };
+
+// Operators see a server as down if it fails any check, unless it is drained.
+static inline bool tables_shows_down(const struct tables_share *share)
+{
+    return share->down || (share->lacks_vip && (share->active || share->standby));
+}
 
 // A pool's members as its balancer sees them. Shared by snapshots while nothing in it changes.
 struct tables_pool {
@@ -99,6 +106,11 @@ struct tables_pool {
     struct balance_params params;
     bool has_vips;
     struct shared_balancer *shared[2]; // one reference each to `balancer` and `by_hash`, or NULL
+
+    // A variant stands for the pool at one VIP address, whose checks give it other shares.
+    struct tables_share *shares; // owned; by slot, of this pool's members only; NULL: no variant
+    struct ip_address address;
+    struct tables_pool *next_variant;
 };
 
 struct tables_service {
@@ -298,7 +310,21 @@ struct tables {
     const _Atomic bool *adopted; // borrowed; by the slot of a peer's local address
 
     struct tables_checks *checks; // owned; NULL: no pool has `health.via-vip`
+    struct tables_pool *variants; // a list that this snapshot owns
 };
+
+// Returns the variant of the pool in `slot` for a VIP address, or NULL. `tables` may be NULL.
+const struct tables_pool *tables_find_variant(const struct tables *tables, uint32_t slot,
+                                              const struct ip_address *address);
+
+// Returns a server's share at the VIPs that have `pool`, which may be NULL or not the server's.
+static inline const struct tables_share *
+tables_share_in(const struct tables *tables, const struct tables_pool *pool, uint32_t slot)
+{
+    if (__builtin_expect(pool && pool->shares, 0) && tables->members[slot].pool == pool->slot)
+        return &pool->shares[slot];
+    return &tables->shares[slot];
+}
 
 // Returns true if this node answers ARP and neighbour discovery for a local address.
 static inline bool tables_answers_for_local(const struct tables *tables, uint32_t slot)
@@ -328,6 +354,9 @@ struct tables_context {
 
     const struct siphash_key *cookie_secret; // of the previous process, or NULL
     enum tables_word (*said)(void *context, const char *pool, const char *member);
+    // Whether a server fails the checks of one of config_via_vip_addresses(), or with VIA_VIP_ANY
+    // of any. `said` calls it down only if it fails all. May be NULL.
+    bool (*fails_vip)(void *context, const char *pool, const char *member, uint32_t address);
     // Whether a server was its pool's current one before a restart or a rename. May be NULL.
     bool (*was_current)(void *context, const char *pool, const char *member);
     // Flows that workers hold towards a member's slot, of a service's slot, from a local address's.

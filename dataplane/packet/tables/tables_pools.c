@@ -167,6 +167,7 @@ void tables_release_pool(struct tables_pool *pool)
         return;
     shared_balancer_release(pool->shared[0]);
     shared_balancer_release(pool->shared[1]);
+    free(pool->shares);
     free(pool->weights);
     free(pool->members);
     free(pool);

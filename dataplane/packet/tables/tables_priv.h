@@ -58,6 +58,8 @@ void tables_release_pool(struct tables_pool *pool); // main thread; NULL is allo
 // tables_shares.c: weighs the members of a pool of the configuration, and makes its balancer, or
 // finds the pool unchanged since the previous snapshot.
 enum error tables_share_out(struct compiler *compiler, uint32_t index);
+// Gives variants of their pools to the services that need them. Runs once all slots are known.
+enum error tables_compile_variants(struct compiler *compiler);
 
 // tables_locals.c
 enum error tables_compile_locals(struct compiler *compiler);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/config/features/health/via_vip.h"
 #include "base/containers/registry.h"
 
 // As many as there may be, and those of the configuration before, until that is gone.
@@ -90,12 +91,16 @@ void marks_track_health(struct marks *marks, const struct config *config)
 {
     for (uint32_t p = 0; p < config->pool_count; p++) {
         const struct config_pool *pool = &config->pools[p];
+        const struct ip_address *vips[CONFIG_VIPS_MAX];
+        const uint32_t vip_count = config_via_vip_addresses(config, p, vips);
         for (uint32_t m = 0; m < pool->member_count; m++) {
             const struct config_member *member = &pool->members[m];
             const struct health_server server = {
                 .pool = pool->name,
                 .member = member->name,
                 .endpoint = {.address = member->address, .port = member->port},
+                .vips = vips,
+                .vip_count = vip_count,
                 .checked = pool->health.check != CONFIG_HEALTH_NONE &&
                            member->state != CONFIG_MEMBER_MAINTENANCE};
             health_track(&marks->health, marks_find(marks, pool->name, member->name), &server);

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "dataplane/packet/port/privileged.h"
+#include "dataplane/packet/tables/checks.h"
 #include "dataplane/packet/worker/plane_priv.h"
 
 #define GRACE_POLL_NS (100 * NANOSECONDS_PER_MICROSECOND)
@@ -48,9 +49,15 @@ static enum tables_word said(void *context, const char *pool, const char *member
     const struct marks *marks = &((const struct plane *)context)->marks;
     uint32_t slot = marks_find(marks, pool, member);
     bool idle = marks->slots[slot].drained || health_is_held(&marks->health, slot);
-    if (health_is_down(&marks->health, slot))
+    if (health_serves_nothing(&marks->health, slot))
         return idle ? TABLES_DRAINED_AND_DOWN : TABLES_DOWN;
     return idle ? TABLES_DRAINED : TABLES_SERVES;
+}
+
+static bool fails_vip(void *context, const char *pool, const char *member, uint32_t address)
+{
+    const struct marks *marks = &((const struct plane *)context)->marks;
+    return health_fails_vip(&marks->health, marks_find(marks, pool, member), address);
 }
 
 static bool was_current(void *context, const char *pool, const char *member)
@@ -193,19 +200,44 @@ static void label_pools(struct plane *plane, const struct tables *old, const str
     }
 }
 
+static bool pool_panics(const struct tables *tables, const struct tables_pool *pool)
+{
+    for (uint32_t m = 0; m < pool->member_count; m++) {
+        const struct tables_share *share = tables_share_in(tables, pool, pool->members[m]);
+        if (share->down && share->active)
+            return true;
+    }
+    return false;
+}
+
 static void count_down(const struct plane *plane, const struct tables *tables)
 {
+    bool panics[TABLES_POOL_SLOTS] = {false};
+    for (const struct tables_pool *pool = tables->variants; pool; pool = pool->next_variant)
+        panics[pool->slot] |= pool_panics(tables, pool);
     for (uint32_t i = 0; i < tables->pool_count; i++) {
         const struct tables_pool *pool = tables->pools[i];
         uint32_t down = 0;
-        bool panics = false;
-        for (uint32_t m = 0; m < pool->member_count; m++) {
-            const struct tables_share *share = &tables->shares[pool->members[m]];
-            down += share->down;
-            panics |= share->down && share->active;
-        }
+        for (uint32_t m = 0; m < pool->member_count; m++)
+            down += tables_shows_down(&tables->shares[pool->members[m]]);
         stats_set(&plane->counters.pool_down[pool->slot], down);
-        stats_set(&plane->counters.pool_panics[pool->slot], panics);
+        stats_set(&plane->counters.pool_panics[pool->slot],
+                  panics[pool->slot] || pool_panics(tables, pool));
+    }
+}
+
+static void label_checks(struct plane *plane, const struct tables *old, const struct tables *now)
+{
+    for (uint32_t id = 1; id < VIA_VIP_IDS; id++) {
+        const bool was_used = old && old->checks && old->checks->servers[id];
+        const struct tables_member *server =
+            &now->members[now->checks ? now->checks->servers[id] : 0];
+        if (!was_used && !server->used)
+            continue;
+        char label[STATS_LABEL_SIZE];
+        snprintf(label, sizeof(label), "pool=\"%s\",member=\"%s\"", server->pool_name,
+                 server->name);
+        relabel(plane, &(enum counter){COUNTER_CHECK_DROPS}, 1, id, was_used, server->used, label);
     }
 }
 
@@ -273,6 +305,7 @@ static void label_counters(struct plane *plane, const struct tables *old, const 
     label_services(plane, old, now);
     label_members(plane, old, now);
     label_pools(plane, old, now);
+    label_checks(plane, old, now);
     label_locals(plane, old, now);
 }
 
@@ -309,6 +342,7 @@ static struct tables_context context_of(struct plane *plane, uint64_t revision)
         .wall_ms = clock_realtime_ms(),
         .cookie_secret = &plane->keys.cookies,
         .said = said,
+        .fails_vip = fails_vip,
         .was_current = was_current,
         .member_flows = member_flows,
         .service_flows = service_flows,

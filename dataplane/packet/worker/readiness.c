@@ -2,10 +2,11 @@
 
 #include "dataplane/packet/worker/plane_priv.h"
 
-static enum bgp_state member_state(const struct plane *plane, uint32_t slot)
+static enum bgp_state member_state(const struct plane *plane, const struct tables_pool *pool,
+                                   uint32_t slot, uint32_t address)
 {
     const struct tables_member *member = &plane->tables->members[slot];
-    const struct tables_share *share = &plane->tables->shares[slot];
+    const struct tables_share *share = tables_share_in(plane->tables, pool, slot);
     if (!plane->link_up[member->out_port])
         return BGP_NO_LINK;
     if (!share->active || share->down || member->weight == 0)
@@ -15,21 +16,50 @@ static enum bgp_state member_state(const struct plane *plane, uint32_t slot)
         return BGP_NO_SERVERS;
     uint32_t mark = marks_find(&plane->marks, member->pool_name, member->name);
     // The tables follow a new verdict with a delay.
-    if (health_is_down(&plane->marks.health, mark))
+    if (health_fails_vip(&plane->marks.health, mark, address))
         return BGP_NO_SERVERS;
-    if (health_awaits_verdict(&plane->marks.health, mark))
+    if (health_awaits_verdict(&plane->marks.health, mark) ||
+        health_awaits_vip(&plane->marks.health, mark, address))
         return BGP_UNCHECKED;
     return next_hop == NEIGHBOUR_REACHABLE ? BGP_READY : BGP_RESOLVING;
 }
 
-enum bgp_state readiness_of_pool(const struct plane *plane, uint32_t index)
+static enum bgp_state pool_state(const struct plane *plane, const struct tables_pool *pool,
+                                 uint32_t address)
 {
-    CHECK(index < plane->tables->pool_count);
-    const struct tables_pool *compiled = plane->tables->pools[index];
     enum bgp_state state = BGP_NO_SERVERS;
-    for (uint32_t i = 0; i < compiled->member_count && state != BGP_READY; i++)
-        state = bgp_state_best(state, member_state(plane, compiled->members[i]));
+    for (uint32_t i = 0; i < pool->member_count && state != BGP_READY; i++)
+        state = bgp_state_best(state, member_state(plane, pool, pool->members[i], address));
     return state;
+}
+
+static void examine_addresses(const struct plane *plane, uint32_t index, enum bgp_state *states)
+{
+    const struct config *config = plane->config;
+    const struct tables_pool *pool = plane->tables->pools[index];
+    const struct ip_address *addresses[CONFIG_VIPS_MAX];
+    const uint32_t count = config_via_vip_addresses(config, index, addresses);
+    for (uint32_t a = 0; a < count; a++) {
+        const struct tables_pool *variant =
+            tables_find_variant(plane->tables, pool->slot, addresses[a]);
+        const enum bgp_state state = pool_state(plane, variant ? variant : pool, a);
+        for (uint32_t i = 0; i < config->vip_count; i++) {
+            if (config->vips[i].pool == index && ip_equal(&config->vips[i].address, addresses[a]))
+                states[i] = state;
+        }
+    }
+}
+
+void readiness_of_vips(const struct plane *plane, enum bgp_state *states)
+{
+    const struct config *config = plane->config;
+    enum bgp_state pools[CONFIG_POOLS_MAX];
+    for (uint32_t i = 0; i < config->pool_count; i++)
+        pools[i] = pool_state(plane, plane->tables->pools[i], VIA_VIP_ANY);
+    for (uint32_t i = 0; i < config->vip_count; i++)
+        states[i] = pools[config->vips[i].pool];
+    for (uint32_t i = 0; i < config->pool_count; i++)
+        examine_addresses(plane, i, states);
 }
 
 bool readiness_has_client_link(const struct plane *plane, const struct ip_address *address)
@@ -83,7 +113,7 @@ bool readiness_may_miss_replies(const struct plane *plane)
     }
     for (uint32_t i = 0; i < tables->pool_count; i++) {
         if (tables->pools[i]->forward == CONFIG_FORWARD_FULLNAT &&
-            readiness_of_pool(plane, i) == BGP_NO_SERVERS)
+            pool_state(plane, tables->pools[i], VIA_VIP_ANY) == BGP_NO_SERVERS)
             return true;
     }
     return false;

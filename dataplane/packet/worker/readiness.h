@@ -4,8 +4,8 @@
 #include "dataplane/bgp/policy.h"
 #include "dataplane/packet/worker/plane.h"
 
-// Returns the state of a pool of the running configuration: that of its best member.
-enum bgp_state readiness_of_pool(const struct plane *plane, uint32_t index);
+// Writes the state of each VIP of the running configuration: that of its best server.
+void readiness_of_vips(const struct plane *plane, enum bgp_state *states);
 
 // Returns false if none of the ports on which clients can reach the address has a link. Those are
 // the ports whose network contains it and the ports with a router, or else all ports.

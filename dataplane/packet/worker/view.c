@@ -165,7 +165,7 @@ static const char *member_state(const struct tables_member *member,
 {
     if (member->removed)
         return "removed";
-    if (share->down)
+    if (tables_shows_down(share))
         return "down";
     if (!share->active)
         return share->standby ? "standby" : "drain";
@@ -185,7 +185,7 @@ void plane_walk_members(const struct plane *plane,
         const struct tables_share *share = &tables->shares[slot];
         uint32_t mark = marks_find(&plane->marks, member->pool_name, member->name);
         const struct health *health = &plane->marks.health.members[mark];
-        const struct health *down = share->down ? health : NULL;
+        const struct health *down = tables_shows_down(share) ? health : NULL;
         visit(context, &(struct plane_member_view){
                            .slot = slot,
                            .pool = member->pool_name,

@@ -9,7 +9,7 @@ import harness
 from http_server import Handler, Server
 from lab import PATIENCE, LabError, wait_until
 from members import start_decapsulator, start_weir_member, take_vip
-from networks import OneArm, address, vip
+from networks import OneArm, Routed, address, vip
 from pair import ECHO, Pair, has_keepalived, settle, vip_of
 from plane import TAP, Control, best_driver
 from privileges import assert_unprivileged
@@ -83,6 +83,59 @@ class ViaVip(harness.LabTest):
             pool["health"].pop("via-vip", None)
         self.node.reload(config)
         self.expect(s1="refused", s2="up", s3="up")
+
+    def test_two_arms_and_a_vip_that_is_added_too_early(self):
+        """Replies arrive at the back port, which has no punt interface."""
+        network, driver = Routed(self.lab), best_driver()
+        old, new = address(7, 1), address(7, 2)
+        config = network.configuration(driver, {**PUNT, "gateway": [address(1, 10)]})
+        config.update(bgp={"table": 87, "hold-down": "1s", "stop-delay": "0s"},
+                      vips=[vip("old", old, ECHO, "tcp", "p")],
+                      pools=[{"name": "p", "forward": "direct", "health": ECHOED,
+                              "members": network.pool_members()}])
+        for name, member in network.members.items():
+            take_vip(member, old)
+            start_echo(member, name, "tcp", ECHO)
+
+        def announced():
+            routes = network.plane.run("ip", "route", "show", "table", "87", check=False).stdout
+            return {old, new} & set(routes.split())
+
+        def states():
+            return [each["state"] for each in self.node.members("p").values()]
+        self.start(network, config, driver)
+        wait_until(lambda: announced() == {old}, 20, "the first address")
+        config["vips"].insert(0, vip("new", new, ECHO, "tcp", "p"))
+        self.node.reload(config)
+        wait_until(lambda: self.assertEqual({old}, announced()) or states() == ["down"] * 2, 20,
+                   "the verdicts")
+        self.expect(s1=new, s2=new)
+        take_vip(network.members["s1"], new)
+        wait_until(lambda: announced() == {old, new}, 20, "both addresses")
+        network.members["s1"].ip("address", "delete", f"{new}/32", "dev", "lo")
+        wait_until(lambda: announced() == {old}, 20, "the withdrawal")
+
+        self.control.process.stop()
+        harness.upgrade(self, self.node)
+        wait_until(lambda: announced() == {old}, 20, "the saved verdicts")
+        self.assertEqual(["down"] * 2, states())
+
+    def test_a_server_is_not_blamed_for_replies_that_the_node_drops(self):
+        network, driver = OneArm(self.lab, members=1), best_driver()
+        config = network.configuration(driver, PUNT)
+        config["pools"] = [{"name": "p", "forward": "direct", "members": network.pool_members(),
+                            "health": {**ECHOED, "check": "udp", "timeout": "3s"}}]
+        config["vips"] = [vip("v", network.vip[4], ECHO, "udp", "p")]
+        take_vip(network.members["s1"], network.vip[4])
+        with network.members["s1"].entered():
+            server = self.enterContext(socket.socket(type=socket.SOCK_DGRAM))
+        server.bind((network.vip[4], ECHO))
+        server.settimeout(20 * PATIENCE)
+        self.start(network, config, driver)
+        _, checker = server.recvfrom(16)
+        network.plane.ip("link", "set", "punt0", "down")
+        server.sendto(b" x", checker)
+        self.control.process.wait_for_words("this node dropped the reply")
 
     def test_a_node_does_not_check_itself(self):
         network, driver = OneArm(self.lab, members=1), best_driver()

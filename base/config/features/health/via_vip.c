@@ -11,6 +11,23 @@ const struct ip_address *config_via_vip_source(const struct config *config,
     return port ? ip_source_towards(port->addresses, port->address_count, vip) : NULL;
 }
 
+uint32_t config_via_vip_addresses(const struct config *config, uint32_t pool,
+                                  const struct ip_address *addresses[static CONFIG_VIPS_MAX])
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; config_checks_via_vip(&config->pools[pool]) && i < config->vip_count;
+         i++) {
+        if (config->vips[i].pool != pool)
+            continue;
+        uint32_t first = 0;
+        addresses[count] = &config->vips[i].address;
+        while (!ip_equal(addresses[first], addresses[count]))
+            first++;
+        count += first == count;
+    }
+    return count;
+}
+
 static void check_vip(struct reader *reader, const struct tree_node *node,
                       const struct config_vip *vip)
 {

@@ -10,6 +10,9 @@
 // Marks a check. No packet that the kernel forwards has this TTL (RFC 5082).
 #define VIA_VIP_TTL 255
 
+#define VIA_VIP_PROBES_PER_SECOND 2000U      // of one node, at most
+#define VIA_VIP_ANY               UINT32_MAX // in place of the index of an address
+
 static inline bool config_checks_via_vip(const struct config_pool *pool)
 {
     return pool->health.check != CONFIG_HEALTH_NONE && pool->health.via_vip;
@@ -18,6 +21,11 @@ static inline bool config_checks_via_vip(const struct config_pool *pool)
 // Returns the borrowed address from which a VIP is checked, or NULL if there is none.
 const struct ip_address *config_via_vip_source(const struct config *config,
                                                const struct ip_address *vip);
+
+// Writes the distinct, borrowed addresses at which a pool's servers are checked, and returns their
+// number. Both planes name an address by its index here. Without `via-vip` there are none.
+uint32_t config_via_vip_addresses(const struct config *config, uint32_t pool,
+                                  const struct ip_address *addresses[static CONFIG_VIPS_MAX]);
 
 struct reader;
 void validate_via_vip(struct reader *reader);

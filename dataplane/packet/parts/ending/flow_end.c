@@ -89,7 +89,8 @@ static bool is_over(const struct stage *stage, const struct flow_view *flow)
 
 static bool is_of_dead_server(const struct stage *stage, const struct flow_view *flow)
 {
-    if (flow->direction != FLOW_FORWARD || !server_is_dead(stage->tables, flow->member))
+    if (flow->direction != FLOW_FORWARD ||
+        !server_is_dead(stage->tables, flow->service, flow->member))
         return false;
     if (flow_is_udp((enum flow_state)flow->state))
         return flow->state == FLOW_UDP;

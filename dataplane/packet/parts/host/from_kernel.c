@@ -22,7 +22,7 @@ static bool resolve_vip(struct stage *stage, struct packet *packet, struct span 
         return false;
     local_answer_neighbour(stage, packet, &message);
     if (packet->verdict == VERDICT_SEND)
-        packet->verdict = VERDICT_PUNT_NEIGHBOUR;
+        packet->verdict = VERDICT_PUNT_CHECK;
     return true;
 }
 

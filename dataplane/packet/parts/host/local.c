@@ -1,5 +1,6 @@
 #include <netinet/in.h>
 
+#include "dataplane/packet/context/check_replies.h"
 #include "dataplane/packet/context/output.h"
 #include "dataplane/packet/context/senders.h"
 #include "dataplane/packet/parts/ban/rules.h"
@@ -211,8 +212,15 @@ static void no_service(struct stage *stage, struct packet *packet)
     packet_drop(packet, packet_is_icmp(packet) ? DROP_ICMP : DROP_NO_SERVICE);
 }
 
-static void local_host(struct stage *stage, struct packet *packet)
+// `port` has the destination address.
+static void local_host(struct stage *stage, struct packet *packet, uint16_t port)
 {
+    if (stage->tables->checks && stage->ports[port]->punts &&
+        check_is_reply(stage->tables, packet->frame, &packet->wire)) {
+        packet->out_port = port;
+        packet->verdict = VERDICT_PUNT_CHECK;
+        return;
+    }
     if (stage->tables->limits && !limit_to_host(stage, packet))
         return;
     if (!stage->links || !http3_link_claim(stage, packet))
@@ -229,7 +237,7 @@ static void local_address(struct stage *stage, struct packet *packet,
     else if (echo_is_request(wire) || (echo_asks(wire) && packet->followed))
         local_echo(stage, packet);
     else if (endpoint->kind == ENDPOINT_OWN)
-        local_host(stage, packet);
+        local_host(stage, packet, (uint16_t)endpoint->value);
     else if (endpoint->kind == ENDPOINT_LOCAL && !is_stray(stage, packet))
         return;
     else if (!sender_is_possible(stage, packet))

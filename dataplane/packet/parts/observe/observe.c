@@ -146,6 +146,7 @@ static enum observe_verdict verdict_of(const struct packet *packet)
         return OBSERVE_HELD;
     case VERDICT_PUNT:
     case VERDICT_PUNT_NEIGHBOUR:
+    case VERDICT_PUNT_CHECK:
         return OBSERVE_PUNTED;
     case VERDICT_FOLLOW:
         return OBSERVE_FOLLOWS;

@@ -118,17 +118,19 @@ void quic_send_fast(struct fast_burst *burst)
 //
 // No other server knows an established connection, so short headers go to their server even if it
 // is down. A long header may have an ID that the client chose at random, and must not lead there.
-static uint16_t find_named_member(const struct tables *tables, const struct quic_vip *quic,
+static uint16_t find_named_member(const struct tables *tables, const struct tables_service *service,
                                   struct span datagram)
 {
     const struct span cid = quic_lb_find_cid(datagram);
-    const struct quic_format *format = find_format(quic, cid);
+    const struct quic_format *format = find_format(service->quic, cid);
     if (!format)
         return 0;
     union quic_lb_server_id id;
     quic_lb_decode(&format->lb, &cid.data, 1, &id);
     const uint16_t member = find_member(format->servers, &id);
-    return quic_lb_is_long(datagram) && tables->shares[member].dead ? 0 : member;
+    return quic_lb_is_long(datagram) && tables_share_in(tables, service->pool, member)->dead
+               ? 0
+               : member;
 }
 
 // Flows that are older than the VIP's `quic-lb` keep their servers.
@@ -150,7 +152,7 @@ static void route_packet(struct stage *stage, struct packet *packet, const struc
                                       .protocol = IPPROTO_UDP,
                                       .handed = packet->handed};
     const struct span datagram = packet_udp_payload(packet);
-    uint16_t member = find_named_member(stage->tables, service->quic, datagram);
+    uint16_t member = find_named_member(stage->tables, service, datagram);
     if (!member && has_older_flow(stage, key, hash))
         return;
     if (!member && admit_belongs_elsewhere(stage, &newcomer, &packet->owner)) {

@@ -26,7 +26,7 @@ void chances_find(struct stage *stage, uint16_t service, uint64_t hash, uint16_t
         own_found |= slot == member;
         // A dead server would not pass the packet on.
         bool skipped = any_dead && (tcp ? server_is_reset(tables, service, slot)
-                                        : server_is_dead(tables, slot));
+                                        : server_is_dead(tables, service, slot));
         chances->hops[count] = tables->members[slot].address;
         count += (slot != member) & !skipped & (count < pool->second_chance);
     }

@@ -58,7 +58,7 @@ static inline bool client_may_stay(const struct tables *tables, const struct tab
     if (slot >= tables->member_limit || pool->uses_fallback)
         return false;
     const struct tables_member *member = &tables->members[slot];
-    return member->used && tables->shares[slot].active && member->weight > 0 &&
+    return member->used && tables_share_in(tables, pool, slot)->active && member->weight > 0 &&
            member->pool == pool->slot;
 }
 

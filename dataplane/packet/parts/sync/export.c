@@ -208,7 +208,8 @@ static void send_moved(struct stage *stage, const struct flow_sighting *flow)
 // The scan for dead servers may have skipped the flow while it was a copy.
 static void take_over(struct stage *stage, const struct flow_sighting *flow)
 {
-    if (server_is_dead(stage->tables, flow_scan_read(stage->flows, flow->position).member))
+    const struct flow_scanned found = flow_scan_read(stage->flows, flow->position);
+    if (server_is_dead(stage->tables, found.client.endpoint, found.member))
         stage->flow_sync->needs_review = true;
 }
 

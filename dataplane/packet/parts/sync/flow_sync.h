@@ -107,7 +107,8 @@ struct flow_sync {
     struct mailbox *commands; // owned; of struct sync_command
     struct sync_mark *marks;  // owned; by the position of a flow
     struct sync_orders orders;
-    bool needs_review; // see sync_take_review()
+    bool needs_review;           // see sync_take_review()
+    uint64_t unmatched, no_room; // skipped records of peers; the main thread reads both
     struct rate_budget query_budget;
     uint32_t position, pass_began_ms, stepped_ms;
     uint32_t steps_done; // in this pass

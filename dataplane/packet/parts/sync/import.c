@@ -354,7 +354,7 @@ static bool is_denied(const struct stage *stage, const struct flow_key *key, uin
 }
 
 // A flow that the previous process carried is still this node's.
-static void mark_created(struct stage *stage, const struct flow *flow,
+static void mark_created(struct stage *stage, const struct flow *flow, uint16_t service,
                          const struct sync_import *import)
 {
     const struct flow_sighting found = flow_sighting_of(stage->flows, flow);
@@ -366,8 +366,15 @@ static void mark_created(struct stage *stage, const struct flow *flow,
         sync_set_mark(stage, &found, SYNC_COPY, import->origin);
     stage->flow_sync->marks[found.position].packet_ms = last_packet_ms(stage, import);
     if (stage->flow_sync->orders.role == SYNC_ROLE_ACTIVE &&
-        server_is_dead(stage->tables, flow->member))
+        server_is_dead(stage->tables, service, flow->member))
         stage->flow_sync->needs_review = true;
+}
+
+// Counts the cause for which a record is skipped, if it came from a peer. Returns false.
+static bool skip(const struct sync_import *import, uint64_t *cause)
+{
+    stats_add(cause, import->origin != SYNC_ORIGIN_SAVED);
+    return false;
 }
 
 static bool create(struct stage *stage, const struct sync_import *import,
@@ -380,9 +387,10 @@ static bool create(struct stage *stage, const struct sync_import *import,
                                                           record, key->endpoint),
                                .state = record->state};
     const uint32_t entries = record->mode == FLOW_RECORD_ONE_WAY ? 1 : 2;
-    if (value.member == CHOOSE_NONE || is_denied(stage, key, record->protocol) ||
-        !finished_admit_import(stage, state, entries, used_max))
-        return false;
+    if (value.member == CHOOSE_NONE || is_denied(stage, key, record->protocol))
+        return skip(import, &stage->flow_sync->unmatched);
+    if (!finished_admit_import(stage, state, entries, used_max))
+        return skip(import, &stage->flow_sync->no_room);
     const bool embryonic = !flow_is_earned(state) && !flow_is_finished(state);
     if (embryonic)
         admit_make_room(stage, probation_set_of(record->protocol), 1);
@@ -390,7 +398,7 @@ static bool create(struct stage *stage, const struct sync_import *import,
     if (entries == 2)
         flow = insert_two_way(stage, import, key, value);
     else if (flow_insert_key(stage->flows, key, value, stage->now_ms, &flow))
-        return false;
+        return skip(import, &stage->flow_sync->no_room);
     if (!flow)
         return false;
     if (embryonic)
@@ -398,7 +406,7 @@ static bool create(struct stage *stage, const struct sync_import *import,
                              probation_set_of(record->protocol));
     finished_count_import(stage, key->endpoint, flow);
     if (stage->flow_sync->marks)
-        mark_created(stage, flow, import);
+        mark_created(stage, flow, key->endpoint, import);
     return true;
 }
 
@@ -416,7 +424,7 @@ static bool redirect(struct stage *stage, const struct sync_import *import,
         entry->member = value.member;
         flow_set(stage->flow_sync->redirects, entry, value.state, value.expires_ms);
     }
-    return error != ERROR_FULL;
+    return error != ERROR_FULL || skip(import, &stage->flow_sync->no_room);
 }
 
 static bool import_affinity(struct stage *stage, const struct flow_record *record,
@@ -475,7 +483,9 @@ bool flow_sync_import(struct stage *stage, const struct sync_import *import, uin
 {
     const struct flow_record *record = &import->record;
     const struct flow_key key = sync_import_key(stage->tables, import);
-    if (key.endpoint == 0 || record->ttl_ms == 0)
+    if (key.endpoint == 0)
+        return skip(import, &stage->flow_sync->unmatched);
+    if (record->ttl_ms == 0)
         return false;
     if (record->kind == FLOW_RECORD_AFFINITY)
         return import_affinity(stage, record, &key);

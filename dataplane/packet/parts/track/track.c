@@ -20,8 +20,7 @@ static bool flow_leaves_server(const struct stage *stage, struct flow *flow, uin
     if (!flow_is_udp(state) &&
         (!is_bare_syn(tcp_flags) || (flow_is_earned(state) && silent_ms < TCP_TRIAL_MS)))
         return false;
-    return server_is_dead(tables, flow->member) &&
-           server_is_replaced(tables, flow_client_key(stage->flows, flow).endpoint, flow->member);
+    return server_is_replaced(tables, flow_client_key(stage->flows, flow).endpoint, flow->member);
 }
 
 void flow_enter(struct stage *stage, struct flow *flow, enum flow_state state, uint16_t service)
@@ -206,7 +205,7 @@ bool flow_follow(struct stage *stage, struct flow *flow, const struct wire_segme
         review_probation(stage, flow, before, after);
     // The scan for dead servers may have passed this flow already.
     if (udp && flow_is_earned(after))
-        after = server_is_dead(stage->tables, flow->member) ? FLOW_UDP_STALE : FLOW_UDP;
+        after = server_is_dead(stage->tables, endpoint, flow->member) ? FLOW_UDP_STALE : FLOW_UDP;
     bool on_trial = udp ? udp_on_trial(after, both) : tcp_on_trial(after);
     if (after != before || !on_trial)
         flow_enter(stage, flow, after, endpoint);

@@ -227,56 +227,125 @@ static void each_address_is_a_target_and_local_ones_are_not_shared(void **state)
     targets_destroy(nodes[1]);
 }
 
-#define VIP(name, host, port) \
-    "- {name: " name ", address: 10.0.0." host ", port: " port ", protocol: tcp, pool: w}\n"
-#define VIA_VIP(vips)                                                                       \
-    "node: {cores: 0}\n"                                                                    \
-    "ports: [{name: p, device: net_null0, addresses: 10.0.0.1/24, punt: {interface: t}}]\n" \
-    "pools: [{name: w, forward: gre, members: [{address: 10.0.0.2}],\n"                     \
-    "         health: {check: tcp, port: 80, via-vip: on, rise: 1, fall: 2}}]\nvips:\n" vips
-
-static void a_check_via_vips_probes_each_address(void **state)
-{
-    static const struct {
-        const char *address, *failure;
-        enum health_state verdict;
-        const char *reason;
-        const char *reload; // while the probe is in flight
-    } trace[] = {
-        {"10.0.0.8", NULL, HEALTH_UNKNOWN, "", NULL},
-        {"10.0.0.9", NULL, HEALTH_UP, "", NULL},
-        {"10.0.0.8", "timed out", HEALTH_UP, "VIP 10.0.0.8: timed out", NULL},
-        {"10.0.0.8", NULL, HEALTH_UP, "", NULL},
-        {"10.0.0.9", "timed out", HEALTH_UP, "", VIA_VIP(VIP("c", "9", "80") VIP("a", "8", "80"))},
-        {"10.0.0.2", NULL, HEALTH_DOWN, "only VIP 10.0.0.9 fails: check the server's gre", NULL},
-        {"10.0.0.9", "timed out", HEALTH_DOWN, "only VIP", NULL},
-        {"10.0.0.2", "dead", HEALTH_DOWN, "VIP 10.0.0.9: timed out; own address: dead", NULL},
-        {"10.0.0.9", NULL, HEALTH_DOWN, "", VIA_VIP(VIP("a", "8", "80"))},
-        {"10.0.0.8", NULL, HEALTH_UP, "", NULL},
-    };
-    static const char first[] =
-        VIA_VIP(VIP("a", "8", "80") VIP("b", "8", "81") VIP("c", "9", "80"));
+// Servers at 10.0.1.N, and VIPs at 10.0.2.N. A probe passes at once, or times out after a second.
+static struct site {
     struct targets *targets;
-    assert_int_equal(targets_create("a", 1, 0, &targets), ERROR_NONE);
-    assert_int_equal(targets_use(targets, read_config(first), NULL, 0), ERROR_NONE);
-    for (size_t i = 0; i < COUNT_OF(trace); i++) {
-        const uint64_t now_ns = (i + 1) * 10 * SECOND;
-        char address[IP_TEXT_SIZE];
-        uint32_t count;
-        targets_turn(targets, now_ns);
-        const struct target *target = targets_due(targets);
-        struct probe_request request = {.key = target->key, .at = target->at};
-        vip_round_aim(&target->round, &request);
-        assert_string_equal(ip_format(&request.at.address, address), trace[i].address);
-        if (trace[i].reload)
-            assert_int_equal(targets_use(targets, read_config(trace[i].reload), NULL, now_ns),
-                             ERROR_NONE);
-        targets_judge(targets, request.key, NULL, trace[i].failure, now_ns);
-        target = targets_all(targets, &count);
-        assert_int_equal(target->verdict, trace[i].verdict);
-        assert_non_null(strstr(target->reason, trace[i].reason));
+    uint64_t now_ns;
+    uint64_t timeouts_ns[VIP_PROBES_MAX];
+    uint32_t losses[80][100]; // by server and VIP: how many further probes fail
+    bool is_dead[80];
+    uint32_t probes;
+} site;
+
+static void site_use(uint32_t servers, uint32_t first_vip, uint32_t vips)
+{
+    char text[16384];
+    char *end = stpcpy(
+        text,
+        "node: {cores: 0}\n"
+        "ports: [{name: p, device: net_null0, addresses: 10.0.0.1/16, punt: {interface: t}}]\n"
+        "pools:\n- name: w\n  forward: gre\n  health: {check: tcp, via-vip: on}\n  members:\n");
+    for (uint32_t i = 0; i < servers; i++)
+        end += sprintf(end, "  - {address: 10.0.1.%u}\n", i);
+    end = stpcpy(end, "vips:\n");
+    for (uint32_t i = first_vip; i < first_vip + vips; i++)
+        end += sprintf(end, "- {name: v%u, address: 10.0.2.%u, port: 80, protocol: tcp, pool: w}\n",
+                       i, i);
+    if (!site.targets)
+        assert_int_equal(targets_create("a", 1, 0, &site.targets), ERROR_NONE);
+    assert_int_equal(targets_use(site.targets, read_config(text), NULL, site.now_ns), ERROR_NONE);
+}
+
+static int close_site(void **state)
+{
+    targets_destroy(site.targets);
+    site = (struct site){0};
+    return 0;
+}
+
+static void site_turn(void)
+{
+    struct probe_request request;
+    targets_turn(site.targets, site.now_ns);
+    for (const struct target *target;
+         (target = targets_due_via_vip(site.targets, &request, site.now_ns)); site.probes++) {
+        uint32_t *losses = &site.losses[target->place][request.at.address.bytes[15]];
+        const bool is_lost = request.via.is_set && *losses > 0;
+        *losses -= is_lost;
+        if (is_lost || site.is_dead[target->place])
+            site.timeouts_ns[request.key] = site.now_ns + SECOND;
+        else
+            targets_judge(site.targets, request.key, NULL, NULL, site.now_ns);
     }
-    targets_destroy(targets);
+}
+
+static void site_pass(uint32_t seconds)
+{
+    for (uint64_t steps = seconds * SECOND / STEP_NS; steps > 0; steps--) {
+        site.now_ns += STEP_NS;
+        for (uint32_t key = 0; key < VIP_PROBES_MAX; key++) {
+            if (site.timeouts_ns[key] == site.now_ns)
+                targets_judge(site.targets, key, NULL, "timed out", site.now_ns);
+        }
+        site_turn();
+    }
+}
+
+static void assert_vips(uint32_t server, uint32_t up, uint32_t down, const char *reason)
+{
+    uint32_t count, states[HEALTH_DOWN + 1] = {0};
+    const struct target *target = targets_all(site.targets, &count);
+    while (target->place != server)
+        target++;
+    for (uint32_t i = 0; i < target->round.count; i++)
+        states[target->round.checks[i].judge.state]++;
+    assert_int_equal(states[HEALTH_UP], up);
+    assert_int_equal(states[HEALTH_DOWN], down);
+    assert_int_equal(target->verdict, down > 0 ? HEALTH_DOWN : HEALTH_UP);
+    assert_non_null(strstr(target->reason, reason));
+}
+
+static void each_vip_address_has_its_own_verdict(void **state)
+{
+    site_use(1, 1, 3);
+    site_pass(1);
+    site.losses[0][1] = site.losses[0][2] = site.losses[0][3] = 2; // `fall` is 3
+    for (int i = 0; i < 8; i++) {
+        site_pass(1);
+        assert_vips(0, 3, 0, "");
+    }
+    site.losses[0][0] = UINT32_MAX;
+    for (int i = 0; i < 6; i++) { // probes outlast reloads
+        site_use(1, 0, 4);
+        site_pass(1);
+    }
+    assert_vips(0, 3, 1, "only VIP 10.0.2.0 fails: check the server's gre");
+    site_use(1, 1, 3);
+    assert_vips(0, 3, 0, "");
+    site.is_dead[0] = true;
+    site_pass(7);
+    assert_vips(0, 0, 3, "(and 2 more): timed out; own address: timed out");
+}
+
+static void many_vips_are_paced_and_failures_are_still_found(void **state)
+{
+    site_use(80, 0, 100);
+    site_pass(2);
+    assert_in_range(site.probes, 1000, 2 * VIA_VIP_PROBES_PER_SECOND);
+    site_pass(6);
+    assert_int_equal(targets_counts(site.targets)[HEALTH_UP], 80);
+    site.is_dead[0] = true;
+    memset(site.losses[1], 0xff, 90 * sizeof(uint32_t));
+    site_pass(6);
+    assert_vips(0, 0, 100, "own address");
+    site_pass(6);
+    assert_vips(1, 10, 90, "only VIP");
+    site.is_dead[0] = false;
+    site_pass(4);
+    assert_vips(0, 100, 0, "");
+    memset(site.is_dead, true, sizeof(site.is_dead));
+    site_pass(30);
+    assert_vips(79, 0, 100, "own address");
 }
 
 static void tells_what_changed_at_once(void **state)
@@ -420,7 +489,8 @@ int main(void)
         cmocka_unit_test(who_was_cut_off_does_not_go_by_what_he_heard_before),
         cmocka_unit_test(each_node_goes_by_its_own_checks),
         cmocka_unit_test(each_address_is_a_target_and_local_ones_are_not_shared),
-        cmocka_unit_test(a_check_via_vips_probes_each_address),
+        cmocka_unit_test_teardown(each_vip_address_has_its_own_verdict, close_site),
+        cmocka_unit_test_teardown(many_vips_are_paced_and_failures_are_still_found, close_site),
         cmocka_unit_test(tells_what_changed_at_once),
         cmocka_unit_test(what_says_nothing_changes_nothing),
         cmocka_unit_test(a_hint_brings_a_check_at_once),
