@@ -278,6 +278,8 @@ static void test_finished_flows_give_way_to_copies_and_open_ones_do_not(void **s
             connect_at(&old, (uint16_t)(40000 + c));
         pass_ms(20 * MIN_AGE_MS);
         assert_int_equal(active_flows(&new), closes ? copies : own + copies / 2); // 1000 entries
+        assert_int_equal(new.stage.flow_sync->no_room > 0, !closes);
+        assert_int_equal(new.stage.flow_sync->unmatched, 0);
         close_pair(NULL);
     }
 }

@@ -66,9 +66,13 @@ void exchange_label_peer(struct plane *plane, uint32_t slot, const char *peer)
 
 struct exchange_totals exchange_totals(const struct plane *plane)
 {
-    struct exchange_totals totals = {.skipped = *plane->counters.sync_skipped};
+    struct exchange_totals totals = {.skipped = *plane->counters.sync_skipped,
+                                     .unmatched = *plane->counters.sync_skipped};
     for (uint32_t i = 0; i < plane->worker_count; i++) {
         const struct counters *counters = &plane->workers[i]->stage.counters;
+        const struct flow_sync *sync = plane->workers[i]->stage.flow_sync;
+        totals.unmatched += __atomic_load_n(&sync->unmatched, __ATOMIC_RELAXED);
+        totals.no_room += __atomic_load_n(&sync->no_room, __ATOMIC_RELAXED);
         totals.applied += __atomic_load_n(counters->sync_applied, __ATOMIC_RELAXED);
         totals.skipped += __atomic_load_n(counters->sync_skipped, __ATOMIC_RELAXED);
         totals.queries += __atomic_load_n(counters->sync_queries, __ATOMIC_RELAXED);

@@ -29,6 +29,7 @@ void exchange_label_peer(struct plane *plane, uint32_t slot, const char *peer);
 // Sums over all threads.
 struct exchange_totals {
     uint64_t applied, skipped, queries;
-    uint64_t flows; // those that have not finished
+    uint64_t unmatched, no_room; // parts of `skipped`
+    uint64_t flows;              // those that have not finished
 };
 struct exchange_totals exchange_totals(const struct plane *plane);

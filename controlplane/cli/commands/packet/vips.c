@@ -186,11 +186,23 @@ static enum error view_flow_sync(const json_t *result, bool all, FILE *out, FILE
                 notes, "%s runs an earlier release: the tables were exchanged, but not compared\n",
                 get_text_or(peer, "peer", ""));
     }
-    json_int_t count = get_integer(result, "skipped");
-    if (count > 0)
+    const json_int_t unmatched = get_integer(result, "unmatched");
+    const json_int_t no_room = get_integer(result, "no_room");
+    json_int_t count = get_integer(result, "skipped") - unmatched - no_room;
+    if (unmatched > 0)
         (void)fprintf(notes,
-                      "records skipped: %lld; compare the nodes' VIPs, servers and table sizes\n",
-                      count);
+                      "records skipped: %lld; compare the nodes' VIPs, servers and access rules\n",
+                      unmatched);
+    if (no_room > 0)
+        (void)fprintf(notes,
+                      "records skipped: %lld; this node's flow table was crowded: raise "
+                      "node.flows.per-worker if MISSING-HERE stays above 0\n",
+                      no_room);
+    if (count > 0)
+        (void)fprintf(notes, "records skipped: %lld; %s\n", count,
+                      json_object_get(result, "no_room")
+                          ? "they were outdated, or lost to this node's flows"
+                          : "this release does not record why");
     JSON_FOR_EACH_FIELD (reason, value, json_object_get(result, "rejected")) {
         count = json_integer_value(value);
         if (count > 0)

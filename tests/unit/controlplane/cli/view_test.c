@@ -342,6 +342,25 @@ static void shows_flows_and_remarks_what_is_left_out(void **state)
         assert_view(view_of("show flows"), &cases[i]);
 }
 
+static void shows_why_flow_records_were_skipped(void **state)
+{
+    static const char *const rows[][2] = {
+        {"{\"peers\":[],\"skipped\":3,\"unmatched\":3,\"no_room\":0}", "3; compare the nodes'"},
+        {"{\"peers\":[],\"skipped\":3,\"unmatched\":0,\"no_room\":3}", "table was crowded"},
+        {"{\"peers\":[],\"skipped\":3,\"unmatched\":0,\"no_room\":1}", "2; they were outdated"},
+        {"{\"peers\":[],\"skipped\":3}", "does not record why"},
+    };
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        char *out = NULL, *notes = NULL;
+        assert_int_equal(print(view_of("show flow-sync"), rows[i][0], false, &out, &notes),
+                         ERROR_NONE);
+        assert_non_null(strstr(notes, rows[i][1]));
+        assert_int_equal(strstr(notes, "VIPs") != NULL, i == 0);
+        free(out);
+        free(notes);
+    }
+}
+
 static void shows_only_reasons_that_dropped_unless_asked_for_all(void **state)
 {
 #define DROPS                                                                                    \
@@ -717,6 +736,7 @@ int main(void)
         cmocka_unit_test(shows_a_row_a_member_and_one_for_an_empty_pool),
         cmocka_unit_test(says_who_is_down_and_what_panics),
         cmocka_unit_test(shows_flows_and_remarks_what_is_left_out),
+        cmocka_unit_test(shows_why_flow_records_were_skipped),
         cmocka_unit_test(shows_only_reasons_that_dropped_unless_asked_for_all),
         cmocka_unit_test(shows_whose_packets_were_dropped),
         cmocka_unit_test(shows_stages_and_how_busy_workers_are),
