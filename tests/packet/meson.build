@@ -58,6 +58,7 @@ shared = {
   'tunnel_error': 'dataplane/packet/stage dataplane/packet/parts/icmp',
   'udp_flood': 'dataplane/packet/stage dataplane/packet/parts/admission dataplane/packet/flow',
   'vlan': 'dataplane/packet/stage dataplane/packet/context',
+  'via_vip': 'dataplane/packet/context dataplane/packet/tables dataplane/packet/parts/host',
   'wide': 'dataplane/packet/stage dataplane/packet/tables dataplane/packet/parts/select',
 }
 sources = []

@@ -426,8 +426,9 @@ void sync_show(void *context, const json_t *arguments, struct ipc_reply *reply)
     for (uint32_t i = 0; i < EXCHANGE_REASONS; i++)
         json_object_set_new(rejected, reasons[i],
                             json_integer((json_int_t)sync->counters.rejected[i]));
-    reply->result = json_pack("{s:o, s:b, s:I, s:I, s:I, s:o}", "peers", peers, "fetching",
-                              sync->group->is_starting, "applied", (json_int_t)totals.applied,
-                              "skipped", (json_int_t)totals.skipped, "queries",
-                              (json_int_t)totals.queries, "rejected", rejected);
+    reply->result = json_pack(
+        "{s:o, s:b, s:I, s:I, s:I, s:I, s:I, s:o}", "peers", peers, "fetching",
+        sync->group->is_starting, "applied", (json_int_t)totals.applied, "skipped",
+        (json_int_t)totals.skipped, "unmatched", (json_int_t)totals.unmatched, "no_room",
+        (json_int_t)totals.no_room, "queries", (json_int_t)totals.queries, "rejected", rejected);
 }

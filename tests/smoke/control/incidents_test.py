@@ -16,9 +16,11 @@ from clocks import UNSET, Clock
 from cluster import Cluster, in_namespace
 from incidents import BAD, GOOD, NOBODY, Scene
 from lab import wait_until
+from members import take_vip
 from name_server import NameServer, with_resolv_conf
-from networks import Routed
+from networks import OneArm, Routed, address, vip
 from plane import TAP, Plane, best_driver
+from servers import start_echo
 from streams import HOST, backend
 
 QUICK = {"slow-threshold": "50ms"}
@@ -308,6 +310,19 @@ class Incidents(harness.LabTest):
         scene.control.process.stop()
         scene.control.command[:0] = Clock(scene.lab.path("clock"), UNSET).under
         scene.control.start(scene.here)
+
+    @incident("WeirServerDown", rf"\bs2 .*down .*only VIP {address(3, 101)} fails.*VIP on lo")
+    def test_a_server_lacks_a_vip(scene):
+        network, driver = OneArm(scene.lab, members=2), best_driver()
+        hosts = address(3, 100), address(3, 101)
+        config = network.configuration(driver, {"punt": {"interface": "punt0"}})
+        config["pools"] = [{"name": "web", "forward": "direct", "members": network.pool_members(),
+                            "health": {"check": "tcp", "via-vip": "on", "interval": "500ms"}}]
+        config["vips"] = [vip(f"v{i}", host, 80, "tcp", "web") for i, host in enumerate(hosts)]
+        for name, member in network.members.items():
+            take_vip(member, *(hosts if name == "s1" else hosts[:1]))
+            start_echo(member, name, "tcp", 80)
+        scene.watch(scene.test.plane(network, config, driver))
 
     @incident("WeirLinkDown", r"\nfront .*down")
     def test_a_cable_is_pulled(scene):
