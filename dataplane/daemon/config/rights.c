@@ -63,13 +63,17 @@ static bool is_checked_server(const struct config *config, const void *record)
 }
 
 // Returns 0 or an errno value. A file that is written is not opened, which would leave a trace.
-static int try_file(const struct config_file *file)
+static int try_file(const struct config *config, const struct config_file *file)
 {
     char copy[PATH_MAX];
     if (strcmp(file->key, "listeners.address") == 0) // the start removes an old socket
         return try_access(directory_of(file->path, copy), W_OK);
     int error = config_file_probe_alone(file, "");
     if (error != EACCES || !(config_file_is_input(file) || file->use == CONFIG_FILE_DISK))
+        return error;
+    // The monitor may still allow the file for the running configuration, but not after a restart.
+    if (config->revision > 0 && config_file_is_input(file) &&
+        monitor_refuses_file(config, config_path, file))
         return error;
     struct monitor_reply reply;
     if (monitor_call(MONITOR_OPEN, O_RDONLY, span_of_string(file->path), -1, &reply) == 0)
@@ -97,7 +101,7 @@ static bool is_denied(const struct search *search, const struct config_file *fil
     if (file->of_controlplane != search->of_controlplane ||
         file->use == CONFIG_FILE_CONTROL_SOCKET || monitor_output_fd(file->path) >= 0)
         return false;
-    int error = hides ? EACCES : try_file(file);
+    int error = hides ? EACCES : try_file(search->config, file);
     if (error == ENOENT && config_file_is_written(file) && sandbox_creates_directory(file->path))
         error = EACCES; // the directory will be root's
     const json_t *given =

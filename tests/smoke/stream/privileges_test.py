@@ -410,6 +410,17 @@ class ControlPlane(StreamTest):
             self.assertNotIn("secret", done.stdout + done.stderr)
         self.assertEqual("first", self.fetch(f"http://{HOST}:{PLAIN}/"))
 
+    def test_a_commit_is_refused_if_a_restart_could_not_read_its_file(self):
+        blocked = self.file("blocked", b"192.0.2.1\n")
+        os.chmod(blocked, 0o600)
+        config = self.site("second", bans={"lists": [blocked]})
+        pathlib.Path(self.node.file).write_text(json.dumps(config), encoding="utf-8")
+        self.node.ctl("reload")
+        done = self.commit(config, check=False)
+        self.assertEqual(1, done.returncode, done)
+        self.assertIn("link it into /etc/weir", done.stdout + done.stderr)
+        self.node.ctl("reload")
+
     def test_a_log_that_cannot_be_reopened_blocks_no_commit(self):
         log = pathlib.Path(self.lab.path("logs/access.log"))
         log.parent.mkdir()
