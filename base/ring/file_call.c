@@ -14,12 +14,15 @@
 #include "base/ring/file_call_priv.h"
 
 #define CALLS_MAX 65536U // in flight; a further operation's callback gets ECANCELED as it is
+// The kernel tries for 30 ms before it cancels an operation, so the next ones do not ask it.
+#define DIRECT_NS NANOSECONDS_PER_SECOND
 
 struct file_call {
     struct ring_operation completion; // first
     struct ring_operation *operation; // the caller's, or NULL
-    struct pool *calls;
+    struct file_calls *calls;
     struct io_uring_sqe entry;
+    bool is_direct; // the kernel has got a NOP in its place
 };
 
 static _Atomic uint64_t shortages;
@@ -64,28 +67,35 @@ static void complete(struct ring_operation *completion, int32_t result, uint32_t
         log_limited(&limit, LOG_WARNING, "io_uring cannot start a thread, so file access is slow",
                     LOG_STRING("why", "ECANCELED"),
                     LOG_STRING("remedy", "raise the limit of processes (TasksMax, or ulimit -u)"));
+        call->calls->direct_until_ns = clock_monotonic_ns() + DIRECT_NS;
+    }
+    if (result == -ECANCELED || call->is_direct) {
         shortages++;
         const long returned = call_directly(&call->entry);
         result = returned < 0 ? -errno : (int32_t)returned;
     }
-    pool_release(call->calls, pool_index(call->calls, call));
+    pool_release(&call->calls->pool, pool_index(&call->calls->pool, call));
     if (operation)
         operation->done(operation, result, flags);
 }
 
-enum error file_calls_init(struct pool *calls)
+enum error file_calls_init(struct file_calls *calls)
 {
-    return pool_init(calls, CALLS_MAX, sizeof(struct file_call));
+    return pool_init(&calls->pool, CALLS_MAX, sizeof(struct file_call));
 }
 
-void file_call_track(struct pool *calls, struct io_uring_sqe *entry,
+void file_call_track(struct file_calls *calls, struct io_uring_sqe *entry,
                      struct ring_operation *operation)
 {
-    const uint32_t index = pool_acquire(calls);
+    const uint32_t index = pool_acquire(&calls->pool);
     if (index == POOL_NONE)
         return;
-    struct file_call *call = pool_at(calls, index);
-    *call = (struct file_call){{complete}, operation, calls, *entry};
+    struct file_call *call = pool_at(&calls->pool, index);
+    if (calls->direct_until_ns && clock_monotonic_ns() >= calls->direct_until_ns)
+        calls->direct_until_ns = 0;
+    *call = (struct file_call){{complete}, operation, calls, *entry, calls->direct_until_ns != 0};
+    if (call->is_direct)
+        *entry = (struct io_uring_sqe){.opcode = IORING_OP_NOP};
     io_uring_sqe_set_data(entry, call);
 }
 

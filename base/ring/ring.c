@@ -50,7 +50,7 @@ struct ring {
     uint32_t early_count;  // calls of ring_submit_early()
     const uint8_t *pinned; // in pieces of PIN_PIECE; borrowed
     size_t pinned_size;
-    struct pool file_calls;
+    struct file_calls file_calls;
 };
 
 // Takes the result of io_uring_enter(). Without memory, the kernel leaves entries in the queue.
@@ -147,7 +147,7 @@ enum error ring_create(const struct ring_options *options, struct ring **ring, c
 exit_ring:
     io_uring_queue_exit(&made->uring);
 release:
-    pool_fini(&made->file_calls);
+    pool_fini(&made->file_calls.pool);
     free(made);
     return explain(-result, why);
 }
@@ -160,7 +160,7 @@ void ring_destroy(struct ring *ring)
     for (uint16_t group = 0; group < ring->group_count; group++)
         free(ring->groups[group].shared);
     close(ring->wake_fd);
-    pool_fini(&ring->file_calls);
+    pool_fini(&ring->file_calls.pool);
     free(ring);
 }
 

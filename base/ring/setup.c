@@ -21,6 +21,7 @@ static const struct io_uring_restriction restrictions[] = {
     ALLOW(CLOSE),
     ALLOW(CONNECT),
     ALLOW(FSYNC),
+    ALLOW(NOP),
     ALLOW(OPENAT2),
     ALLOW(POLL_ADD),
     ALLOW(READ),
