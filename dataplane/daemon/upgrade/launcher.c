@@ -21,7 +21,10 @@
 #define PASSED_MAX    (1U << 20) // 256 listeners with HTTP/3 and 256 workers have 2^17 sockets
 #define VARIABLES_MAX 4
 
-static int *passed; // owned, like the descriptors
+static struct passed_fd {
+    int fd;
+    bool is_owned;
+} *passed; // owned
 static uint32_t passed_count;
 static pid_t child; // 0: there is none
 
@@ -35,13 +38,15 @@ const char *launcher_program(void)
 
 static void close_passed(void)
 {
-    while (passed_count > 0)
-        close(passed[--passed_count]);
+    for (; passed_count > 0; passed_count--) {
+        if (passed[passed_count - 1].is_owned)
+            close(passed[passed_count - 1].fd);
+    }
     free(passed);
     passed = NULL;
 }
 
-int launcher_pass(uint32_t position, int fd)
+static int add_passed(uint32_t position, int fd, bool copies)
 {
     if (monitor_is_attached())
         return monitor_call(MONITOR_UPGRADE_PASS, position, span_of(NULL, 0), fd, NULL);
@@ -51,12 +56,51 @@ int launcher_pass(uint32_t position, int fd)
     }
     if (position != passed_count || position >= PASSED_MAX)
         return EINVAL;
-    // The child moves the descriptors in order, so none may have an earlier one's new number.
-    passed[position] = fcntl(fd, F_DUPFD_CLOEXEC, LAUNCHER_FIRST_FD + (int)position);
-    if (passed[position] < 0)
+    passed[position] = (struct passed_fd){
+        copies ? fcntl(fd, F_DUPFD_CLOEXEC, LAUNCHER_FIRST_FD + (int)position) : fd, copies};
+    if (passed[position].fd < 0)
         return errno;
     passed_count++;
     return 0;
+}
+
+int launcher_pass(uint32_t position, int fd)
+{
+    return add_passed(position, fd, true);
+}
+
+int launcher_lend(uint32_t position, int fd)
+{
+    return add_passed(position, fd, false);
+}
+
+// The child moves the descriptors to their numbers in order. One that an earlier move would
+// overwrite goes to a spare number first. The child has its own table, so a client's number will
+// do.
+static int add_moves(posix_spawn_file_actions_t *actions)
+{
+    const int count = (int)passed_count, end = LAUNCHER_FIRST_FD + (2 * count);
+    bool *is_source = calloc((size_t)end, sizeof(*is_source));
+    int *sources = calloc((size_t)end, sizeof(*sources));
+    int error = is_source && sources ? 0 : ENOMEM;
+    for (int i = 0; !error && i < count; i++) {
+        sources[i] = passed[i].fd;
+        if (sources[i] < end)
+            is_source[sources[i]] = true;
+    }
+    for (int i = 0, spare = LAUNCHER_FIRST_FD + count; !error && i < count; i++) {
+        if (sources[i] >= LAUNCHER_FIRST_FD + i)
+            continue;
+        while (is_source[spare])
+            spare++;
+        error = posix_spawn_file_actions_adddup2(actions, sources[i], spare);
+        sources[i] = spare++;
+    }
+    for (int i = 0; !error && i < count; i++)
+        error = posix_spawn_file_actions_adddup2(actions, sources[i], LAUNCHER_FIRST_FD + i);
+    free(is_source);
+    free(sources);
+    return error == EBADF ? EMFILE : error; // a number is above the limit
 }
 
 // Passes the text as the last descriptor, and writes the variable that names it.
@@ -84,8 +128,8 @@ static int spawn(const char *program, char **argv, char *const *variables, size_
     memcpy((void *)(environment + variable_count), (void *)environ, (count + 1) * sizeof(char *));
     posix_spawn_file_actions_t actions;
     int error = posix_spawn_file_actions_init(&actions);
-    for (uint32_t i = 0; !error && i < passed_count; i++)
-        error = posix_spawn_file_actions_adddup2(&actions, passed[i], LAUNCHER_FIRST_FD + (int)i);
+    if (!error)
+        error = add_moves(&actions);
     if (!error)
         error = posix_spawn_file_actions_addclosefrom_np(&actions,
                                                          LAUNCHER_FIRST_FD + (int)passed_count);

@@ -24,6 +24,8 @@ const char *launcher_program(void);
 // Makes a duplicate of `fd` the successor's descriptor LAUNCHER_FIRST_FD + `position`. Positions
 // count up, and position 0 begins a new list.
 int launcher_pass(uint32_t position, int fd);
+// The same without a duplicate, for a descriptor that stays open until launcher_start().
+int launcher_lend(uint32_t position, int fd);
 
 struct launch {
     char **argv;

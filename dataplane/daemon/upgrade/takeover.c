@@ -263,9 +263,9 @@ void takeover_end(struct takeover *takeover, const char *why)
         fd_close(&state->old[i].inbox_fd);
     }
     for (uint32_t i = 0; i < state->streams.socket_count; i++)
-        close(state->streams.sockets[i]);
+        fd_close(&state->streams.sockets[i]);
     for (uint32_t i = 0; i < state->streams.udp_socket_count; i++)
-        close(state->streams.udp_sockets[i]);
+        fd_close(&state->streams.udp_sockets[i]);
     upgrade_state_fini(state);
     free(takeover);
 }

@@ -27,7 +27,7 @@ static int pass(void *context, int fd)
     if (fd < 0)
         return fd;
     if (!passing->error)
-        passing->error = launcher_pass(passing->count, fd);
+        passing->error = launcher_lend(passing->count, fd);
     return LAUNCHER_FIRST_FD + (int)passing->count++;
 }
 
@@ -261,7 +261,7 @@ int upgrade_spawn(const struct launch *launch, const struct upgrade_state *state
     if (!error && !(text && pwrite(fd, text, strlen(text), 0) == (ssize_t)strlen(text)))
         error = ENOMEM;
     if (error)
-        launcher_pass(0, -1); // closes the duplicates
+        launcher_pass(0, -1); // empties the list
     else
         error = launcher_start(launch);
     if (text)

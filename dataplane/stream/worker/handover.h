@@ -11,7 +11,8 @@ struct feed;
 struct stats_reader;
 struct streams;
 
-// What passes from one process to the next. Descriptors are borrowed, unless noted.
+// What passes from one process to the next. Descriptors are borrowed, unless noted. The
+// successor replaces each listening socket that it takes with -1.
 struct streams_handover {
     int *sockets; // the listening sockets of all listeners, in any order
     uint32_t socket_count;

@@ -84,24 +84,28 @@ static enum error duplicate(int fd, int *copy, char *why)
                          strerror(errno));
 }
 
-// Duplicates the inherited sockets that have the listener's address, and binds the rest.
+// Takes the inherited sockets that have the listener's address, and binds the rest.
 static enum error bind_group(const struct config_listener *listener, bool is_udp, uint32_t workers,
                              const struct streams_handover *inherited, struct socket_group *group,
                              char *why)
 {
-    struct proxy_descriptors offered = {.count = 0};
+    struct offer {
+        int *fds;
+        uint32_t count;
+    } offered = {.count = 0};
     if (inherited && is_udp)
-        offered = (struct proxy_descriptors){inherited->udp_sockets, inherited->udp_socket_count};
+        offered = (struct offer){inherited->udp_sockets, inherited->udp_socket_count};
     else if (inherited)
-        offered = (struct proxy_descriptors){inherited->sockets, inherited->socket_count};
+        offered = (struct offer){inherited->sockets, inherited->socket_count};
     *group = (struct socket_group){.fds = memory_need((offered.count + workers) * sizeof(int)),
                                    .is_new = true};
     enum error error = ERROR_NONE;
-    for (uint32_t i = 0; !error && i < offered.count; i++) {
+    for (uint32_t i = 0; i < offered.count; i++) {
         if (!socket_is_bound_to(offered.fds[i], &listener->address))
             continue;
-        error = duplicate(offered.fds[i], &group->fds[group->count], why);
-        group->count += !error;
+        fcntl(offered.fds[i], F_SETFD, FD_CLOEXEC);
+        group->fds[group->count++] = offered.fds[i];
+        offered.fds[i] = -1;
     }
     while (!error && (group->count == 0 || group->count % workers != 0)) {
         int *fd = &group->fds[group->count];
