@@ -29,7 +29,7 @@ struct descriptor_account {
 
 void descriptor_account_init(struct descriptor_account *account);
 void descriptor_account_fini(struct descriptor_account *account);
-// `idle` is the part of `held` that the owner closes when DESCRIPTORS_WORK has no room.
+// `idle` is the part of `held` that does not count against new clients.
 void descriptor_account_set(struct descriptor_account *account, uint32_t held, uint32_t idle);
 
 // Returns how many more descriptors the use may open.

@@ -7,6 +7,7 @@
 
 #define DESCRIPTOR_WAIT_NS 8000000000ULL
 
+struct connection;
 struct transport;
 
 // Embedded in its owner, and zeroed at first.
@@ -26,3 +27,8 @@ void transport_cancel_waiter(struct transport *transport, struct descriptor_wait
 uint32_t transport_descriptor_room(const struct transport *transport, enum descriptor_use use);
 // Counts descriptors other than those of connections.
 void transport_count_files(struct transport *transport, int change);
+// Marks a connection that will need no further descriptor, such as a side of a tunnel. Less room is
+// kept for it, so more clients fit. A stream of HTTP/2 or HTTP/3 is ignored.
+void connection_settle(struct connection *connection);
+// Lets this many connections in from the reserve, while other threads' clients have the budget.
+void transport_reserve_clients(struct transport *transport, uint32_t count);

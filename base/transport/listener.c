@@ -192,7 +192,8 @@ static enum accept_obstacle find_obstacle(struct listener *listener)
         listener->waits_since_ns = transport->now_ns;
     if (pool_room(transport) == 0)
         return ACCEPT_NO_CONNECTIONS;
-    if (!descriptors_take_turn(DESCRIPTORS_CLIENT, !transport_is_full(transport),
+    if (transport->connections.used >= transport->reserved_clients &&
+        !descriptors_take_turn(DESCRIPTORS_CLIENT, !transport_is_full(transport),
                                listener->waits_since_ns, transport->now_ns))
         return ACCEPT_NO_DESCRIPTORS;
     listener->waits_since_ns = 0;

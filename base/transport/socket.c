@@ -32,6 +32,7 @@ void socket_may_go(struct socket_connection *self)
         return;
     socket_release_queue(self, self->base.queued_pieces);
     socket_release_inbox(self);
+    transport->settled -= self->is_settled;
     pool_release(&transport->connections, pool_index(&transport->connections, self));
     transport_update_account(transport);
     listeners_resume(transport);

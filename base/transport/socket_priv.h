@@ -36,6 +36,7 @@ struct socket_connection {
     bool polls;          // asked only whether something has come, which is then read directly
     bool polls_next;     // the kernel has found no buffer
     bool is_movable;     // see parked.h
+    bool is_settled;     // see connection_settle()
     bool bulk;           // much arrives, and is read directly into large buffers
     uint8_t short_reads; // in a row
     bool waits, asks;

@@ -28,6 +28,8 @@ struct transport {
     struct pool tls;           // of struct tls_connection
     uint32_t idle_connections; // see transport_count_idle()
     uint32_t files;            // see transport_count_files()
+    uint32_t settled;          // see connection_settle()
+    uint32_t reserved_clients;
     struct descriptor_account descriptors;
     TAILQ_HEAD(, descriptor_waiter) waiters;
     struct timer_wheel timers;

@@ -22,6 +22,7 @@
 #include "base/os/descriptors.h"
 #include "base/os/reclaim.h"
 #include "base/os/stall.h"
+#include "base/transport/descriptor_queue.h"
 #include "base/transport/handover.h"
 #include "base/transport/tls.h"
 #include "dataplane/listen/admission.h"
@@ -34,6 +35,7 @@
 #include "storage/kafka/transaction_admin.h"
 
 #define CONNECTIONS      10000u
+#define RESERVED_CLIENTS 16U
 #define REQUEST_SIZE_MAX (64u << 20) // in addition to the largest batch
 #define REQUEST_SHARE    8u // of the log's memory: no request is larger than a part of so many
 #define MAINTAIN_NS      (1ull * NANOSECONDS_PER_SECOND)
@@ -297,6 +299,7 @@ static enum error create(struct log_worker *worker)
         error = create_transfer(worker);
     if (error)
         return error;
+    transport_reserve_clients(worker->transport, RESERVED_CLIENTS);
     uint16_t port;
     CHECK(config_log_advertised(&worker->config->log, worker->host, &port));
     snprintf(worker->cluster, sizeof(worker->cluster), "%s", worker->config->node.name);

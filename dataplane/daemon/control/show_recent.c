@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/os/acceptor.h"
+#include "base/os/clock.h"
 #include "dataplane/daemon/control/show_priv.h"
 
 static json_t *seconds_ago(uint64_t then_ns)
@@ -103,6 +105,8 @@ void show_failures(void *daemon, const json_t *arguments, struct ipc_reply *repl
     reply->result = show_with_window(daemon, json_object());
     add_rows(reply->result, "failures", daemon, arguments, RECENT_FAILURES, failure_item);
     add_rows(reply->result, "failures", daemon, arguments, RECENT_CLIENT_FAILURES, failure_item);
+    json_object_set_new(reply->result, "warning",
+                        json_string(acceptors_warning(clock_monotonic_ns())));
 }
 
 void show_busiest(void *daemon, const json_t *arguments, struct ipc_reply *reply)

@@ -1,5 +1,6 @@
 #include "dataplane/stream/proxy/relay.h"
 
+#include "base/transport/descriptor_queue.h"
 #include "base/transport/unframed.h"
 
 static struct relay_side *other(struct relay_side *side)
@@ -112,6 +113,7 @@ void relay_start(struct relay *relay, struct connection *client, struct connecti
         connection_use(relay->sides[i].connection, &relay_user, &relay->sides[i]);
         connection_expire(relay->transport, relay->sides[i].connection, 0); // of who had it before
         connection_mark_unframed(relay->sides[i].connection);
+        connection_settle(relay->sides[i].connection);
         relay->sides[i].connection->drains = true;
         connection_receive(relay->sides[i].connection, true);
     }

@@ -92,6 +92,8 @@ class Descriptors(harness.LabTest):
             send(client, "/hang")
         self.plane.process.wait_for_words("requests wait for file descriptors")
         self.plane.ctl("topic", "create", "orders")
+        self.assertIn("orders", self.scene.here.run("kcat", "-L", f"-b{HOST}:{BROKER}").stdout)
+        self.assertIn(WAITING, self.scene.ctl("show", "failures"))
         self.plane.ctl("drain", "large", "s1", "--local")
         self.plane.reload()
         wait_until(lambda: "no-descriptors" in self.scene.ctl("show", "failures"), 60, "a refusal")
@@ -103,6 +105,25 @@ class Descriptors(harness.LabTest):
         self.plane.reload(self.scene.config)
         harness.upgrade(self, self.plane)
         self.assertEqual({200}, set(map(status_of, waiting[-20:])))
+
+    def test_tunnels_need_no_room_to_grow(self):
+        self.start()
+        descriptors = self.status()["budgets"][0]
+        for _ in range((descriptors["budget"] - descriptors["used"]) * 57 // 100):
+            client = self.enterContext(self.scene.connect())
+            client.sendall(b"GET /socket HTTP/1.1\r\nHost: site\r\nConnection: upgrade\r\n"
+                           b"Upgrade: x\r\n\r\n")
+            self.assertIn(b" 101 ", client.recv(999))
+
+    def test_an_upgrade_duplicates_no_listening_socket(self):
+        self.start(16, 384, listeners=[{"name": f"l{i}", "address": f"{HOST}:{PLAIN + i}"}
+                                       for i in range(14)])
+        self.scene.config["listeners"].insert(0, {"name": "new", "address": f"{HOST}:{PLAIN - 1}"})
+        self.plane.reload(self.scene.config)
+        harness.upgrade(self, self.plane)
+        with self.scene.here.entered():
+            self.assertEqual({200}, {request_once("/", port=PLAIN + i).status
+                                     for i in range(-1, 14)})
 
     def test_a_wait_for_a_descriptor_is_the_fault_of_the_host(self):
         self.start(route={"slow-threshold": "1ms"})

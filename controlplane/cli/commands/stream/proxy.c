@@ -171,6 +171,8 @@ static enum error view_failures(const json_t *result, bool all, FILE *out, FILE 
     enum error error = view_print(&view, result, all, out, notes);
     if (get_flag(result, "more"))
         fputs("there are more failures: raise --limit\n", notes);
+    if (get_text(result, "warning"))
+        fprintf(notes, "warning: %s\n", get_text(result, "warning"));
     return error;
 }
 
