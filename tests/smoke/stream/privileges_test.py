@@ -413,7 +413,7 @@ class ControlPlane(StreamTest):
     def test_a_commit_is_refused_if_a_restart_could_not_read_its_file(self):
         blocked = self.file("blocked", b"192.0.2.1\n")
         os.chmod(blocked, 0o600)
-        config = self.site("second", bans={"lists": [blocked]})
+        config = self.site("second", bans={"block-lists": [blocked]})
         pathlib.Path(self.node.file).write_text(json.dumps(config), encoding="utf-8")
         self.node.ctl("reload")
         done = self.commit(config, check=False)
