@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/os/monitor_client.h"
+#include "base/os/shortage.h"
 
 static char *read_at_most(FILE *file, size_t max, size_t *size)
 {
@@ -95,7 +96,8 @@ ssize_t file_read_line(FILE *file, char *line, size_t room)
 char *file_read_own(const char *path, size_t *size)
 {
     struct stat status;
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+    int fd =
+        shortage_check("open a file", open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK));
     if (fd < 0)
         return NULL;
     bool is_own = fstat(fd, &status) == 0 && S_ISREG(status.st_mode) &&
@@ -105,6 +107,11 @@ char *file_read_own(const char *path, size_t *size)
     close(fd);
     errno = EPERM;
     return NULL;
+}
+
+bool file_may_exist(const char *path)
+{
+    return access(path, F_OK) == 0 || shortage_report("examine a file", errno);
 }
 
 bool file_may_be_planted(const char *path)
@@ -126,10 +133,11 @@ bool file_may_be_planted(const char *path)
 static bool take_rights(const char *path, int fd)
 {
     struct stat old;
+    errno = 0;
     if (file_may_be_planted(path) || stat(path, &old) != 0)
-        return true;
+        return !shortage_report("keep a file's permissions", errno);
     mode_t mode = old.st_mode & 0777;
-    if (fchown(fd, (uid_t)-1, old.st_gid) != 0)
+    if (shortage_check("keep a file's group", fchown(fd, (uid_t)-1, old.st_gid)) != 0)
         mode = (mode & 0707) | (mode & 07) << 3;
     return fchmod(fd, mode) == 0 &&
            (fchown(fd, old.st_uid, (gid_t)-1) == 0 || errno == EPERM || errno == EINVAL);
@@ -137,8 +145,10 @@ static bool take_rights(const char *path, int fd)
 
 void file_resolve(const char *path, char target[static PATH_MAX])
 {
-    if (!realpath(path, target))
-        snprintf(target, PATH_MAX, "%s", path);
+    if (realpath(path, target))
+        return;
+    shortage_report("resolve a path", errno);
+    snprintf(target, PATH_MAX, "%s", path);
 }
 
 void file_name_beside(const char *path, char beside[static FILE_BESIDE_SIZE])
@@ -171,7 +181,7 @@ bool file_take_place(const char *path)
 {
     char beside[FILE_BESIDE_SIZE];
     file_name_beside(path, beside);
-    return rename(beside, path) == 0;
+    return shortage_check("rename a file", rename(beside, path)) == 0;
 }
 
 int file_open_folder(const char *path)
@@ -180,7 +190,7 @@ int file_open_folder(const char *path)
     const char *slash = strrchr(path, '/');
     int length = slash ? (int)(slash - path) + (slash == path) : 1;
     snprintf(folder, sizeof(folder), "%.*s", length, slash ? path : ".");
-    return open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return shortage_check("open a directory", open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
 }
 
 bool file_replace(const char *path, struct span text, mode_t mode)
@@ -192,7 +202,7 @@ bool file_replace(const char *path, struct span text, mode_t mode)
     if (close(fd) != 0 || !good || !file_take_place(path))
         return false;
     int folder = file_open_folder(path);
-    fsync(folder); // what cannot be flushed is there all the same
+    shortage_check("flush a directory", fsync(folder)); // the file is in place anyway
     close(folder);
     return true;
 }

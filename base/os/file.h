@@ -33,6 +33,9 @@ ssize_t file_read_line(FILE *file, char *line, size_t room);
 // regular file that belongs to this user or to root, and follows no symbolic link.
 char *file_read_own(const char *path, size_t *size);
 
+// Returns true if the file exists, or if a shortage prevents the check.
+bool file_may_exist(const char *path);
+
 // Returns false if only root, this user or the directory's owner can have put the file there.
 bool file_may_be_planted(const char *path);
 
