@@ -113,7 +113,7 @@ static uint64_t hash_included(const struct config_assembly *files, uint64_t file
     (void)snprintf(path, sizeof(path), "%s" CONFIG_SOURCE_SUFFIX, files->path);
     if (is_source)
         return files_hash;
-    return access(path, F_OK) == 0 ? hash_files(files, path, &(struct stamp){0}) : OWNERSHIP_NONE;
+    return file_may_exist(path) ? hash_files(files, path, &(struct stamp){0}) : OWNERSHIP_NONE;
 }
 
 // A revision file that the operator's files have replaced gets this second name.

@@ -14,6 +14,7 @@
 #include "base/memory.h"
 #include "base/os/clock.h"
 #include "base/os/file.h"
+#include "base/os/shortage.h"
 #include "controlplane/cluster/digest.h"
 
 #define BEFORE    ",\"before\":\""
@@ -61,7 +62,7 @@ bool audit_check(struct audit_check *check, FILE *file)
 }
 
 // The hash of the last whole line, and where it ends. Whatever stands there is gone on from: that a
-// line was altered is for who checks.
+// line was altered is for who checks. Returns -1 if the file exists and cannot be read to its end.
 static off_t find_end(const char *path, char last[AUDIT_HASH_SIZE])
 {
     char *line = NULL;
@@ -74,6 +75,8 @@ static off_t find_end(const char *path, char last[AUDIT_HASH_SIZE])
         end += size;
         digest_text(span_of(line, (size_t)size - 1), last);
     }
+    if (file ? !feof(file) : errno != ENOENT)
+        end = -1;
     if (file)
         fclose(file);
     free(line);
@@ -105,9 +108,11 @@ enum error audit_open(const char *folder, const char *name, struct audit **audit
     char older[PATH_MAX];
     path_of(made, 1, older);
     made->size = find_end(made->path, made->last);
-    if (made->size == 0)
-        find_end(older, made->last);
-    if (open_file(made)) {
+    made->fd = -1;
+    if (made->size == 0 && find_end(older, made->last) < 0 &&
+        shortage_report("read the audit log", errno))
+        made->size = -1;
+    if (made->size >= 0 && open_file(made)) {
         *audit = made;
         return ERROR_NONE;
     }

@@ -9,6 +9,7 @@
 
 #include "base/os/file.h"
 #include "base/os/monitor_client.h"
+#include "base/os/shortage.h"
 #include "dataplane/bgp/bgp.h"
 #include "dataplane/bgp/kernel_priv.h"
 #include "dataplane/packet/port/netlink.h"
@@ -51,9 +52,11 @@ int bgp_kernel_open(struct bgp_kernel *kernel, const struct config_bgp *config)
 
 int bgp_kernel_inherit(struct bgp_kernel *kernel, const struct config_bgp *config, int fd)
 {
-    *kernel = (struct bgp_kernel){.table = config->table};
+    *kernel = (struct bgp_kernel){.fd = -1, .table = config->table};
     memcpy(kernel->name, config->interface, sizeof(kernel->name));
     kernel->index = if_nametoindex(kernel->name);
+    if (kernel->index == 0 && shortage_report("find the BGP interface", errno))
+        return errno;
     kernel->fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
     return kernel->fd < 0 ? errno : 0;
 }

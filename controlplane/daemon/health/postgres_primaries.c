@@ -54,7 +54,7 @@ static enum error start(struct controlplane *controlplane, const char *const *va
     sync->writer.ring = transport_ring(controlplane->transport);
     sync->catch_up_ns = clock_monotonic_ns() + CATCH_UP_NS;
     table->is_incomplete = true;
-    if (access(sync->path, F_OK) != 0)
+    if (!file_may_exist(sync->path))
         return ERROR_NONE;
     json_t *state = json_load_file(sync->path, 0, NULL);
     if (primaries_machine.load(table, state) != ERROR_NONE)

@@ -1,12 +1,15 @@
 #include "controlplane/daemon/node/authorship.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/config/sources.h"
 #include "base/log.h"
 #include "base/os/file.h"
+#include "base/os/shortage.h"
 
 // Returns 0 if there is no text of a person to lose.
 static uint64_t hash_file(const struct plane_file *file)
@@ -55,7 +58,8 @@ void authorship_claim(struct plane_file *file, struct span text, struct span sou
     file->own.next = sources_hash(text);
     int fd = open_record(file, O_WRONLY | O_CREAT);
     if (fd < 0 || write(fd, &file->own, sizeof(file->own)) < 0)
-        log_warning("cannot record the data plane's file", LOG_STRING("state", file->folder));
+        log_warning("cannot record the data plane's file", LOG_STRING("state", file->folder),
+                    LOG_STRING("why", strerror(errno)));
     fd_close(&fd);
 }
 
@@ -66,7 +70,9 @@ bool authorship_is_foreign(const struct plane_file *file)
 
 int authorship_replace(struct plane_file *file, enum plane_file_step step)
 {
-    int error = authorship_is_foreign(file) ? plane_file_step(file, PLANE_FILE_SAVE) : 0;
+    errno = 0;
+    bool may_be_edited = authorship_is_foreign(file) || shortage_report("read a file", errno);
+    int error = may_be_edited ? plane_file_step(file, PLANE_FILE_SAVE) : 0;
     return error ? error : plane_file_step(file, step);
 }
 

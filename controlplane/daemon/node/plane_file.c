@@ -10,6 +10,7 @@
 #include "base/config/sources.h"
 #include "base/log.h"
 #include "base/os/file.h"
+#include "base/os/shortage.h"
 #include "controlplane/daemon/node/writer.h"
 
 #define CONFIG_MODE (WRITER_FILE_MODE | FILE_INHERIT)
@@ -72,7 +73,7 @@ static bool save_numbered(const char *path, struct copy *copy)
             break;
         is_saved = has_text(copy->path, span_of(text, size));
     }
-    if (!is_saved)
+    if (!is_saved && !shortage_report("examine a file", errno)) // the number may be taken
         is_saved =
             link(path, copy->path) == 0 || file_replace(copy->path, span_of(text, size), 0600);
     free(text);
@@ -134,6 +135,11 @@ static bool flush_directory(const char *path)
     return is_flushed;
 }
 
+static int remove_copy(const struct plane_file *file, const char *suffix)
+{
+    return shortage_check("remove a file", unlink(copy_of(file, suffix).path)) == 0 ? 0 : errno;
+}
+
 int plane_file_step(struct plane_file *file, enum plane_file_step step)
 {
     char draft[FILE_BESIDE_SIZE];
@@ -153,11 +159,11 @@ int plane_file_step(struct plane_file *file, enum plane_file_step step)
         put_back(file);
         return 0;
     case PLANE_FILE_ACCEPT:
-        return unlink(copy_of(file, "before").path) == 0 ? 0 : errno;
+        return remove_copy(file, "before");
     case PLANE_FILE_BEGIN_TRIAL:
         return rename(copy_of(file, "before").path, copy_of(file, "confirmed").path) ? errno : 0;
     case PLANE_FILE_END_TRIAL:
-        return unlink(copy_of(file, "confirmed").path) == 0 ? 0 : errno;
+        return remove_copy(file, "confirmed");
     case PLANE_FILE_UNDO_TRIAL:
         return undo_trial(file) ? 0 : errno;
     case PLANE_FILE_END_DRY_RUN:
@@ -172,8 +178,10 @@ int plane_file_step(struct plane_file *file, enum plane_file_step step)
 static int write_beside(const char *path, struct span text)
 {
     struct stat old = {.st_mode = WRITER_FILE_MODE, .st_uid = geteuid(), .st_gid = getegid()};
-    if (!file_may_be_planted(path))
-        (void)stat(path, &old);
+    errno = 0;
+    if ((file_may_be_planted(path) || stat(path, &old) != 0) &&
+        shortage_report("keep a file's permissions", errno))
+        return -1;
     const mode_t mode = config_safe_mode(text, path, &old);
     if (mode == (old.st_mode & 0777))
         return file_write_beside(path, text, CONFIG_MODE);
@@ -196,6 +204,8 @@ int plane_file_write(const char *path, struct span text, bool is_dry_run, char *
         return -1;
     if (pwrite(fd, text.data, text.size, 0) == (ssize_t)text.size)
         monitor_call(MONITOR_CONFIG_WRITE, is_dry_run, span_of(NULL, 0), fd, &reply);
+    else
+        shortage_report("pass a revision to weir-monitor", errno);
     close(fd);
     if (refusal)
         memcpy(refusal, reply.text, sizeof(reply.text));

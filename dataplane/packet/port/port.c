@@ -15,6 +15,7 @@
 
 #include "base/check.h"
 #include "base/os/host.h"
+#include "base/os/shortage.h"
 #include "dataplane/packet/port/port_priv.h"
 
 #define MEBIBYTE (1024u * 1024u)
@@ -488,17 +489,17 @@ void port_close(struct port *port)
 }
 
 // net_af_xdp says its link is up whatever the interface below does.
+// The socket stays open, because a lack of descriptors must not look like a lost link.
 static bool kernel_link_up(uint32_t interface)
 {
-    struct ifreq request = {.ifr_flags = 0};
-    if (!if_indextoname(interface, request.ifr_name))
-        return false;
-    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    static _Thread_local int fd = -1;
     if (fd < 0)
-        return false;
-    bool up = ioctl(fd, SIOCGIFFLAGS, &request) == 0 && (request.ifr_flags & IFF_RUNNING) != 0;
-    close(fd);
-    return up;
+        fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return shortage_report("read the state of a link", errno);
+    struct ifreq request = {.ifr_ifindex = (int)interface};
+    return ioctl(fd, SIOCGIFNAME, &request) == 0 && ioctl(fd, SIOCGIFFLAGS, &request) == 0 &&
+           (request.ifr_flags & IFF_RUNNING) != 0;
 }
 
 bool port_link_up(const struct port *port, uint32_t *speed_mbps)
