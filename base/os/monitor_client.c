@@ -6,6 +6,7 @@
 #include <pthread.h>
 #include <search.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <sys/sendfile.h>
 #include <unistd.h>
@@ -14,6 +15,7 @@
 #include "base/memory.h"
 #include "base/os/clock.h"
 #include "base/os/file.h"
+#include "base/os/shortage.h"
 
 union one_descriptor {
     struct cmsghdr header;
@@ -93,9 +95,10 @@ int monitor_output_fd(const char *path)
 static bool receive_reply(struct monitor_reply *reply, int timeout_ms, int *fd)
 {
     struct pollfd channel = {.fd = channel_fd, .events = POLLIN};
-    is_reply_overdue = TEMP_FAILURE_RETRY(poll(&channel, 1, timeout_ms)) == 0;
-    return !is_reply_overdue &&
-           monitor_receive(channel_fd, reply, sizeof(*reply), fd) == sizeof(*reply);
+    errno = 0;
+    is_reply_overdue = TEMP_FAILURE_RETRY(poll(&channel, 1, timeout_ms)) == 0 ||
+                       monitor_receive(channel_fd, reply, sizeof(*reply), fd) != sizeof(*reply);
+    return !is_reply_overdue;
 }
 
 static void exchange(const struct monitor_request *request, size_t size, int fd,
@@ -106,8 +109,13 @@ static void exchange(const struct monitor_request *request, size_t size, int fd,
     pthread_mutex_lock(&channel_lock);
     if (is_reply_overdue && receive_reply(reply, 0, &received_fd))
         fd_close(&received_fd);
-    if (is_reply_overdue || monitor_send(channel_fd, request, size, fd) < 0 ||
-        !receive_reply(reply, REPLY_MS, &received_fd)) {
+    const bool has_failed = is_reply_overdue || monitor_send(channel_fd, request, size, fd) < 0 ||
+                            !receive_reply(reply, REPLY_MS, &received_fd);
+    if (has_failed && shortage_report("reach weir-monitor", errno)) {
+        *reply = (struct monitor_reply){.error = errno};
+        (void)snprintf(reply->text, sizeof(reply->text), "cannot reach weir-monitor: %s",
+                       strerror(errno));
+    } else if (has_failed) {
         *reply = (struct monitor_reply){
             .error = EPIPE, .text = "weir-monitor does not respond; restart the daemon"};
         log_limited(&limit, LOG_ERROR, "weir-monitor does not respond: changes that need root fail",
@@ -149,7 +157,7 @@ static int open_by_monitor(const char *path, int flags)
 
 int privileged_create(const char *path, int flags, mode_t mode)
 {
-    int fd = open(path, flags, mode);
+    int fd = shortage_check("open a file", open(path, flags, mode));
     return fd < 0 && errno == EACCES ? open_by_monitor(path, flags) : fd;
 }
 
@@ -160,7 +168,7 @@ int privileged_open(const char *path, int flags)
 
 int privileged_stat(const char *path, struct stat *status)
 {
-    int result = stat(path, status);
+    int result = shortage_check("examine a file", stat(path, status));
     int fd = result != 0 && errno == EACCES ? open_by_monitor(path, O_RDONLY) : -1;
     if (fd < 0)
         return result;

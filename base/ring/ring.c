@@ -16,6 +16,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/os/clock.h"
+#include "base/os/shortage.h"
 #include "base/ring/file_call_priv.h"
 #include "base/ring/setup_priv.h"
 
@@ -90,6 +91,8 @@ static void listen_for_wakes(struct ring *ring)
 
 static void woken(struct ring_operation *operation, int32_t result, uint32_t flags)
 {
+    if (result < 0)
+        shortage_back_off("wait for events", -result);
     struct ring *ring = (struct ring *)((uint8_t *)operation - offsetof(struct ring, woken));
     listen_for_wakes(ring);
 }
@@ -116,7 +119,8 @@ static enum error explain(int failed, char *why)
         return ERROR_PERMISSION;
     case ENOMEM:
         snprintf(why, RING_WHY_SIZE,
-                 "cannot allocate an io_uring: raise the locked memory limit (ulimit -l)");
+                 "cannot allocate an io_uring: out of memory; raise the locked memory limit "
+                 "(ulimit -l)");
         return ERROR_NO_MEMORY;
     default:
         snprintf(why, RING_WHY_SIZE, "cannot set up io_uring: %s", strerror(failed));
@@ -270,9 +274,10 @@ enum error ring_buffers_create(struct ring *ring, uint32_t size, uint32_t count,
     io_uring_buf_ring_init(group->shared);
     struct io_uring_buf_reg what = {
         .ring_addr = (uintptr_t)group->shared, .ring_entries = count, .bgid = group->group};
-    if (io_uring_register_buf_ring(&ring->uring, &what, 0) < 0) {
+    int result = io_uring_register_buf_ring(&ring->uring, &what, 0);
+    if (result < 0) {
         free(group->shared);
-        return ERROR_UNSUPPORTED;
+        return result == -ENOMEM ? ERROR_NO_MEMORY : ERROR_UNSUPPORTED;
     }
     ring->group_count++;
     *buffers = group;

@@ -6,6 +6,7 @@
 // docs/design/proxy.md#memory
 #include <errno.h>
 
+#include "base/os/shortage.h"
 #include "base/transport/socket_priv.h"
 
 // Numbers of short reads in a row. The end of a long message is a short read too.
@@ -132,6 +133,8 @@ static void note_no_data(struct socket_connection *self, int32_t result)
         self->peer_finished = true;
     else if (result != -ECANCELED && result != -EAGAIN)
         self->fault = result;
+    if (self->fault)
+        shortage_report("receive on a connection", -result);
 }
 
 // Returns the number of bytes, or 0.

@@ -10,6 +10,7 @@
 #include <linux/tcp.h>
 #include <sys/ioctl.h>
 
+#include "base/os/shortage.h"
 #include "base/transport/socket_priv.h"
 
 #define FIRST_CREDIT 16384 // the default of net.ipv4.tcp_wmem
@@ -293,6 +294,11 @@ void socket_sent(struct ring_operation *operation, int32_t result, uint32_t flag
     self->in_flight = 0;
     if (self->stage == STAGE_CLOSING) {
         socket_may_go(self);
+        return;
+    }
+    if (result < 0 && shortage_report("send on a connection", -result)) {
+        self->refuses = true;
+        socket_fail(self, result); // the peer knows nothing of it, and would wait
         return;
     }
     if (count == 0) {

@@ -3,6 +3,7 @@
 #include <linux/tcp.h>
 #include <poll.h>
 
+#include "base/os/shortage.h"
 #include "base/transport/socket_priv.h"
 #include "base/transport/tls_connection_priv.h"
 
@@ -23,6 +24,7 @@ static void closed(struct ring_operation *operation, int32_t result, uint32_t fl
     struct socket_connection *self = SOCKET_FROM(operation, watching);
     self->watches = false;
     if (self->stage != STAGE_OPEN || result < 0) {
+        shortage_report("watch a connection", -result);
         socket_may_go(self);
         return;
     }

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/os/clock.h"
+#include "base/os/shortage.h"
 
 #define EVENTS_MAX 16 // in a turn: others of the loop wait for its end
 
@@ -19,7 +20,7 @@ enum error probes_create(probes_done *done, void *context, struct probes **probe
     descriptor_account_init(&made->descriptors);
     made->done = done;
     made->context = context;
-    made->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
+    made->epoll_fd = shortage_check("create an epoll", epoll_create1(EPOLL_CLOEXEC));
     for (uint32_t i = 0; i < PROBES_MAX; i++)
         made->all[i] =
             (struct probe){.probes = made, .process_fd = -1, .output_fd = -1, .socket_fd = -1};
@@ -102,7 +103,7 @@ bool probe_watch(const struct probe *probe, int fd, uint32_t events)
         .events = events,
         .data.u64 = probe_event_data(PROBE_SOURCE_OWN, (uint32_t)(probe - probe->probes->all))};
     return epoll_ctl(epoll_fd, EPOLL_CTL_ADD, fd, &event) == 0 ||
-           epoll_ctl(epoll_fd, EPOLL_CTL_MOD, fd, &event) == 0;
+           (errno == EEXIST && epoll_ctl(epoll_fd, EPOLL_CTL_MOD, fd, &event) == 0);
 }
 
 enum error probes_begin(struct probes *probes, const struct probe_request *request, uint64_t now_ns)

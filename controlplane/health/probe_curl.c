@@ -30,9 +30,16 @@ static int watch(CURL *curl, curl_socket_t fd, int what, void *context, void *of
         return epoll_ctl(probes->epoll_fd, EPOLL_CTL_DEL, fd, NULL) & 0; // it may be closed
     event.events =
         (what & CURL_POLL_IN ? (uint32_t)EPOLLIN : 0) | (what & CURL_POLL_OUT ? EPOLLOUT : 0);
-    if (epoll_ctl(probes->epoll_fd, EPOLL_CTL_MOD, fd, &event) == 0)
+    if (epoll_ctl(probes->epoll_fd, EPOLL_CTL_MOD, fd, &event) == 0 ||
+        epoll_ctl(probes->epoll_fd, EPOLL_CTL_ADD, fd, &event) == 0)
         return 0;
-    return epoll_ctl(probes->epoll_fd, EPOLL_CTL_ADD, fd, &event);
+    // An error from this callback would stop all checks of the group. This one times out instead.
+    const int error = errno;
+    struct probe *probe = NULL;
+    curl_easy_getinfo(curl, CURLINFO_PRIVATE, &probe);
+    if (probe)
+        probe->socket_error = error;
+    return 0;
 }
 
 static int set_time(CURLM *multi, long ms, void *context)
@@ -367,9 +374,9 @@ static void end(CURL *curl, CURLcode code, uint64_t now_ns)
     probe->is_shortage = probe_is_shortage(probe, number);
     if (is_untrusted(code) && !probe->is_shortage && retry_with_ca_directory(probe))
         return;
-    if (code == CURLE_OPERATION_TIMEDOUT)
+    if (code == CURLE_OPERATION_TIMEDOUT && !probe->is_shortage)
         probe_end_timed_out(probe, now_ns);
-    else if (code != CURLE_OK && !stopped)
+    else if (probe->is_shortage || (code != CURLE_OK && !stopped))
         probe_end(probe, explain(probe, code, number, why), now_ns);
     else if (probe->check == CONFIG_HEALTH_TLS)
         probe_end(probe, NULL, now_ns);

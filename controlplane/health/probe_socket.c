@@ -27,6 +27,8 @@ bool probe_is_shortage(const struct probe *probe, int error)
     const enum connection_fault fault = connection_fault_of(error);
     if (error == EAGAIN && probe->check == CONFIG_HEALTH_UDP) // no UDP port is free
         return true;
+    if (error == ENOSPC) // the limit of epoll watches
+        return true;
     return connection_fault_is_local(fault) &&
            !(fault == CONNECTION_NO_PORTS && transport_lacks_source(&address));
 }

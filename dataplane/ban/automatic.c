@@ -75,7 +75,7 @@ void bans_configure(struct bans *bans, const struct config *config,
         protect(&set, config->rate_limits[i].exempt, config->rate_limits[i].exempt_count);
     protect_packet_plane(&set, config);
     protect_stream_plane(&set, config);
-    CHECK(prefix_set_seal(&set));
+    (void)prefix_set_seal(&set); // prefix_set_overlaps() works without the index
     set_listener_ports(&bans->shared, config);
     pthread_mutex_lock(&bans->mutex);
     prefix_set_fini(&bans->protected);

@@ -278,7 +278,15 @@ bool prefix_set_contains(const struct prefix_set *set, const struct ip_address *
 bool prefix_set_overlaps(const struct prefix_set *set, const struct ip_prefix *prefix)
 {
     const struct range_v6 range = range_of(prefix);
-    return ip_is_v4(&prefix->address)
-               ? overlaps_v4(set, (uint32_t)range.first, (uint32_t)range.last)
-               : overlaps_v6(set, range);
+    if (!ip_is_v4(&prefix->address))
+        return overlaps_v6(set, range);
+    if (set->v4_index)
+        return overlaps_v4(set, (uint32_t)range.first, (uint32_t)range.last);
+    // prefix_set_seal() had no memory for the index.
+    const struct prefix_range_v4 *items = set->v4.items;
+    for (uint32_t i = 0; i < set->v4.count; i++) {
+        if (items[i].last >= (uint32_t)range.first && items[i].first <= (uint32_t)range.last)
+            return true;
+    }
+    return false;
 }

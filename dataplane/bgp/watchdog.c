@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "base/os/reap.h"
+#include "base/os/shortage.h"
 #include "dataplane/bgp/kernel_priv.h"
 #include "dataplane/bgp/watchdog_priv.h"
 
@@ -30,9 +31,11 @@ static _Noreturn void watch(int fd, const char *interface)
                 log_error("the data plane has stalled: all addresses withdrawn",
                           LOG_INT("timeout-ms", timeout_ms));
             timeout_ms = NO_TIMEOUT;
-        } else if (read(STDIN_FILENO, &timeout_ms, sizeof(timeout_ms)) <= 0) {
-            _exit(EXIT_SUCCESS);
+            continue;
         }
+        ssize_t size = read(STDIN_FILENO, &timeout_ms, sizeof(timeout_ms));
+        if (size == 0 || (size < 0 && !shortage_back_off("run the BGP watchdog", errno)))
+            _exit(EXIT_SUCCESS);
     }
 }
 
@@ -73,7 +76,7 @@ void bgp_watchdog_feed(struct bgp_watchdog *watchdog, uint64_t timeout_ns)
     int timeout_ms = (int)(timeout_ns / NANOSECONDS_PER_MILLISECOND);
     if (watchdog->pid == 0 ||
         send(watchdog->fd, &timeout_ms, sizeof(timeout_ms), MSG_DONTWAIT | MSG_NOSIGNAL) >= 0 ||
-        (errno != EPIPE && errno != ECONNRESET))
+        shortage_report("feed the BGP watchdog", errno) || (errno != EPIPE && errno != ECONNRESET))
         return;
     log_warning("the BGP watchdog has exited: a hang will not withdraw the addresses",
                 LOG_STRING("remedy", "restart weir-dataplane"));

@@ -19,6 +19,7 @@
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "base/os/descriptors.h"
+#include "base/os/file.h"
 #include "base/os/notify.h"
 #include "base/placement/upgrade.h"
 #include "base/version.h"
@@ -376,20 +377,25 @@ static int open_signals(void)
     // Before any thread is made, so that all inherit it: only the descriptor takes signals.
     sigprocmask(SIG_BLOCK, &signals, NULL);
     signal(SIGPIPE, SIG_IGN);
-    return signalfd(-1, &signals, SFD_NONBLOCK | SFD_CLOEXEC);
+    int fd = signalfd(-1, &signals, SFD_NONBLOCK | SFD_CLOEXEC);
+    if (fd < 0)
+        log_error("cannot receive signals", LOG_STRING("why", strerror(errno)));
+    return fd;
 }
 
-static int loop(struct daemon *daemon)
+// Nothing may fail once the process has reported that it is ready, so this runs before.
+static enum error open_events(const struct daemon *daemon, int *epoll_fd, char *why)
 {
-    int epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-    if (epoll_fd < 0 || !add_to_epoll(epoll_fd, daemon->signal_fd) ||
-        !add_to_epoll(epoll_fd, ipc_server_fd(daemon->server))) {
-        log_error("cannot wait for events", LOG_STRING("why", strerror(errno)),
-                  LOG_STRING("remedy", "raise the limit of open files (ulimit -n)"));
-        if (epoll_fd >= 0)
-            close(epoll_fd);
-        return EXIT_FAILURE;
-    }
+    *epoll_fd = epoll_create1(EPOLL_CLOEXEC);
+    if (*epoll_fd >= 0 && add_to_epoll(*epoll_fd, daemon->signal_fd) &&
+        add_to_epoll(*epoll_fd, ipc_server_fd(daemon->server)))
+        return ERROR_NONE;
+    return error_explain(why, ERRBUF_SIZE, ERROR_SYSTEM, "cannot wait for events: %s",
+                         strerror(errno));
+}
+
+static int loop(struct daemon *daemon, int epoll_fd)
+{
     for (bool more = false; daemon->upgrade.phase < UPGRADE_DONE && take_signals(daemon);) {
         struct epoll_event events[2];
         epoll_wait(epoll_fd, events, 2, more ? 0 : turn_ms(daemon));
@@ -406,7 +412,6 @@ static int loop(struct daemon *daemon)
         more = services_turn(daemon, now_ns, false);
         upgrade_turn(daemon, now_ns);
     }
-    close(epoll_fd);
     return daemon->upgrade.phase == UPGRADE_LOST_PORTS ? EXIT_FAILURE : EXIT_SUCCESS;
 }
 
@@ -442,7 +447,7 @@ static enum error open_server(struct daemon *daemon, struct takeover *takeover, 
 static int run(struct daemon *daemon, const struct source *source, struct takeover *takeover)
 {
     char why[ERRBUF_SIZE] = "";
-    int status = EXIT_FAILURE;
+    int status = EXIT_FAILURE, epoll_fd = -1;
     bool is_successor = takeover != NULL;
     char *folder = ipc_folder_make(daemon->socket_path);
     enum error error = open_server(daemon, takeover, why);
@@ -453,6 +458,8 @@ static int run(struct daemon *daemon, const struct source *source, struct takeov
                   LOG_STRING("remedy", "choose another path with node.socket or --socket"));
         goto remove_folder;
     }
+    if (!error)
+        error = open_events(daemon, &epoll_fd, why);
     if (!error)
         error = services_start(daemon, takeover, why);
     if (!error)
@@ -480,8 +487,9 @@ static int run(struct daemon *daemon, const struct source *source, struct takeov
                  LOG_UINT("packet-workers", daemon->config->node.core_count),
                  LOG_UINT("stream-workers", daemon->streams ? streams_workers(daemon->streams) : 0),
                  LOG_STRING("socket", daemon->socket_path));
-        status = loop(daemon);
+        status = loop(daemon, epoll_fd);
     }
+    fd_close(&epoll_fd);
     upgrade_stop(daemon);
     if (daemon->announce.stopping)
         retired_notify(daemon, "stop", NULL);
@@ -570,12 +578,11 @@ int main(int argc, char **argv)
     CHECK(socket_path);
     daemon.socket_path = socket_path;
     status = EXIT_FAILURE;
-    if (choose_user(&daemon)) {
-        daemon.signal_fd = open_signals();
+    daemon.signal_fd = choose_user(&daemon) ? open_signals() : -1;
+    if (daemon.signal_fd >= 0)
         status = run(&daemon, &source, takeover);
-    } else {
+    else
         takeover_end(takeover, NULL);
-    }
     free(socket_path);
     free(daemon.state_prefix);
     json_decref(daemon.drains);

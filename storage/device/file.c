@@ -18,6 +18,7 @@
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "base/os/monitor_client.h"
+#include "base/os/shortage.h"
 #include "base/os/write_error.h"
 #include "base/stats/histogram.h"
 #include "storage/device/cache_priv.h"
@@ -64,6 +65,8 @@ static void finished(struct ring_operation *waits, int32_t result, uint32_t flag
     if (error && !file->for_cache)
         log_limited(&limit, LOG_ERROR, "log: I/O error", LOG_STRING("path", file->path),
                     LOG_STRING("error", result < 0 ? strerror(-result) : "short read or write"));
+    else if (error)
+        shortage_report("use the cache's disk", -result);
     file->under_way--;
     operation->done(operation, error);
 }
@@ -96,6 +99,8 @@ static void finished_elsewhere(struct ring_operation *waits, int32_t result, uin
 {
     struct device_operation *operation =
         (struct device_operation *)((uint8_t *)waits - offsetof(struct device_operation, waits));
+    if (result < 0)
+        shortage_report("read the disk", -result);
     operation->done(operation, error_of(result, operation->size));
 }
 
@@ -235,6 +240,9 @@ static enum error file_release(struct device *device, char *why)
     int fd = open(descriptor, O_RDONLY | O_CLOEXEC | O_DIRECT);
     if (fd < 0 && errno == EACCES)
         fd = privileged_open(file->path, O_RDONLY | O_CLOEXEC | O_DIRECT);
+    if (fd < 0 && shortage_report("open a file", errno) && !file->is_disk &&
+        flock(file->fd, LOCK_UN) == 0)
+        return ERROR_NONE; // only the lock claims a file
     enum error error = fd < 0 || dup3(fd, file->fd, O_CLOEXEC) < 0
                            ? explain_system(why, file->path, "cannot open for reading")
                            : ERROR_NONE;
@@ -276,10 +284,12 @@ static enum error open_path(struct file *file, const struct device_options *opti
             path);
     if (file->fd < 0 && errno != EBUSY)
         return explain_system(why, path, "cannot open");
-    if (file->fd < 0 || flock(file->fd, LOCK_EX | LOCK_NB) < 0)
-        return error_explain(why, ERRBUF_SIZE, ERROR_EXISTS,
-                             "%s: in use by another process, or mounted", path);
-    return ERROR_NONE;
+    if (file->fd >= 0 && flock(file->fd, LOCK_EX | LOCK_NB) == 0)
+        return ERROR_NONE;
+    if (errno != EBUSY && errno != EWOULDBLOCK)
+        return explain_system(why, path, "cannot lock");
+    return error_explain(why, ERRBUF_SIZE, ERROR_EXISTS,
+                         "%s: in use by another process, or mounted", path);
 }
 
 // A new file's name lasts when its folder does.

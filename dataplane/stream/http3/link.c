@@ -2,6 +2,7 @@
 // makes no system call for them.
 #include <sys/eventfd.h>
 
+#include "base/os/shortage.h"
 #include "dataplane/stream/http3/http3_priv.h"
 
 #define RECEIVE_COUNT 64U
@@ -61,6 +62,8 @@ bool link_poll(struct http3_worker *worker)
 
 static void woken(struct ring_operation *operation, int32_t result, uint32_t flags)
 {
+    if (result < 0)
+        shortage_back_off("wait for events", -result);
     struct http3_worker *worker = CONTAINER_OF(operation, struct http3_worker, port.woken);
     eventfd_t count;
     eventfd_read(worker->port.link->wake_fd, &count);

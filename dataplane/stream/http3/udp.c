@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/os/shortage.h"
 #include "dataplane/stream/http3/http3_priv.h"
 
 #define RECEIVE_COUNT 32U
@@ -123,6 +124,8 @@ static void readable(struct ring_operation *operation, int32_t result, uint32_t 
         return;
     }
     int count = recvmmsg(socket->fd, batch->received, RECEIVE_COUNT, MSG_DONTWAIT, NULL);
+    if (count < 0)
+        shortage_back_off("receive datagrams", result < 0 ? -result : errno);
     for (int i = 0; i < count; i++) {
         dispatch_message(endpoint, &batch->received[i].msg_hdr, batch->received[i].msg_len);
         prepare_slot(batch, (uint32_t)i);
@@ -211,6 +214,8 @@ static void send_run(struct udp_batch *batch)
         batch->blocked = true;
         ring_poll_writable(transport_ring(batch->worker->transport), fd, &batch->writable);
     } else {
+        if (errno != EIO)
+            shortage_report("send a datagram", errno);
         send_unsegmented(batch, run, errno);
         batch->first++;
     }

@@ -134,6 +134,8 @@ static void the_set_agrees_with_a_linear_search(void **state)
                 overlaps |= ip_prefixes_contain(&other, 1, &prefixes[i].address);
             assert_int_equal(prefix_set_contains(&set, &other.address), contains);
             assert_int_equal(prefix_set_overlaps(&set, &other), overlaps);
+            const struct prefix_set without_index = {.v4 = set.v4, .v6 = set.v6};
+            assert_int_equal(prefix_set_overlaps(&without_index, &other), overlaps);
         }
         prefix_set_fini(&set);
     }
