@@ -12,6 +12,7 @@
 
 #include "base/ipc/ipc_priv.h"
 #include "base/os/monitor_client.h"
+#include "base/os/shortage.h"
 
 #define LOCK_TRIES    100
 #define LOCK_PAUSE_NS 10000000
@@ -155,7 +156,7 @@ char *ipc_folder_make(const char *socket_path)
     if (!slash || slash == socket_path)
         return NULL;
     char *folder = strndup(socket_path, (size_t)(slash - socket_path));
-    if (folder && mkdir(folder, 0755) == 0)
+    if (folder && shortage_check("create a directory", mkdir(folder, 0755)) == 0)
         return folder;
     free(folder);
     return NULL;

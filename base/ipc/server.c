@@ -18,6 +18,7 @@
 #include "base/os/acceptor.h"
 #include "base/os/clock.h"
 #include "base/os/file.h"
+#include "base/os/shortage.h"
 
 #define EXCHANGE_NS  (10ull * NANOSECONDS_PER_SECOND) // of a request to come, of a reply to go
 #define IDLE_NS      (5ull * NANOSECONDS_PER_SECOND)  // a client that watches asks more often
@@ -255,7 +256,8 @@ static bool ipc_peer_reply(struct ipc_peer *peer, struct ipc_reply *reply)
         return false;
     // The handler may close its descriptor before the socket takes it.
     if (reply->fd >= 0 && !reply->fd_given && !reply->code) {
-        peer->reply_fd = fcntl(reply->fd, F_DUPFD_CLOEXEC, 0);
+        peer->reply_fd =
+            shortage_check("serve a local client", fcntl(reply->fd, F_DUPFD_CLOEXEC, 0));
         return peer->reply_fd >= 0;
     }
     return true;
@@ -278,6 +280,12 @@ static ssize_t ipc_send(int socket, const uint8_t *data, size_t size, int fd)
     return sendmsg(socket, &message, MSG_NOSIGNAL);
 }
 
+static bool ipc_may_retry(int error)
+{
+    shortage_report("serve a local client", error);
+    return error == EAGAIN || error == EINTR;
+}
+
 // Sends what the socket takes. False: the peer is gone, or done with.
 static bool ipc_peer_send(struct ipc_peer *peer, uint64_t now_ns)
 {
@@ -285,7 +293,7 @@ static bool ipc_peer_send(struct ipc_peer *peer, uint64_t now_ns)
         ssize_t n = ipc_send(peer->fd, peer->reply + peer->reply_sent,
                              peer->reply_size - peer->reply_sent, peer->reply_fd);
         if (n < 0)
-            return errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR;
+            return ipc_may_retry(errno);
         fd_close(&peer->reply_fd);
         peer->reply_sent += (size_t)n;
     }
@@ -326,7 +334,7 @@ static bool ipc_peer_receive(struct ipc_server *server, struct ipc_peer *peer, u
         ssize_t n =
             recv(peer->fd, peer->request + peer->request_have, want - peer->request_have, 0);
         if (n < 0)
-            return errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR;
+            return ipc_may_retry(errno);
         if (n == 0)
             return false;
         if (peer->request_have == 0)
@@ -484,7 +492,8 @@ void ipc_server_resume(struct ipc_server *server, uint64_t now_ns)
             continue;
         peer->postponed = false;
         struct epoll_event event = {.events = EPOLLIN, .data.u32 = i};
-        if (epoll_ctl(server->epoll_fd, EPOLL_CTL_ADD, peer->fd, &event) != 0 ||
+        if (shortage_check("add to an epoll",
+                           epoll_ctl(server->epoll_fd, EPOLL_CTL_ADD, peer->fd, &event)) != 0 ||
             !ipc_peer_turn(server, peer, now_ns))
             ipc_peer_close(peer);
     }

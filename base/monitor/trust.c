@@ -11,6 +11,7 @@
 #include "base/config/origins.h"
 #include "base/monitor/grants_priv.h"
 #include "base/os/file.h"
+#include "base/os/shortage.h"
 
 #define LINKS_MAX 40 // as in the kernel
 
@@ -285,7 +286,8 @@ bool monitor_give_directory(const char *path, const struct privilege_user *user)
         return false;
     }
     for (const struct dirent *entry = readdir(directory); entry; entry = readdir(directory)) {
-        int file_fd = openat(fd, entry->d_name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+        int file_fd = shortage_check("open a file",
+                                     openat(fd, entry->d_name, O_PATH | O_NOFOLLOW | O_CLOEXEC));
         if (file_fd >= 0 && fstat(file_fd, &status) == 0 && S_ISREG(status.st_mode))
             give(file_fd, user);
         if (file_fd >= 0)

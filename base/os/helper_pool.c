@@ -11,6 +11,7 @@
 #include "base/hash/siphash.h"
 
 #include "base/os/scheduling.h"
+#include "base/os/shortage.h"
 
 #define QUEUES          4096U
 #define CPUS_PER_THREAD 2U
@@ -174,7 +175,7 @@ static void start_thread(struct priority_pool *pool)
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
     pthread_t thread;
-    if (pthread_create(&thread, NULL, run_thread, pool) == 0) {
+    if (thread_start(&thread, run_thread, pool)) {
         pthread_detach(thread);
         pool->threads++;
     }

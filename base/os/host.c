@@ -9,6 +9,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/os/shortage.h"
+
 #define PCI_DEVICE "/sys/bus/pci/devices/%s"
 
 #define PCI_CLASS_NETWORK    0x02
@@ -33,8 +35,10 @@ static bool read_field(const char *path, const char *key, char *value, size_t si
 {
     value[0] = '\0';
     FILE *in = fopen(path, "re");
-    if (!in)
+    if (!in) {
+        shortage_report("read a setting of the host", errno);
         return false;
+    }
     char *line = NULL;
     size_t capacity = 0;
     bool found = false;
@@ -304,8 +308,10 @@ static bool read_v1_group(const char *root, const char *controller, char group[s
 {
     snprintf(group, PATH_MAX, "%s/proc/self/cgroup", root);
     FILE *in = fopen(group, "re");
-    if (!in)
+    if (!in) {
+        shortage_report("read a setting of the host", errno);
         return false;
+    }
     bool found = false;
     char line[PATH_MAX], names[256];
     while (!found && fgets(line, sizeof(line), in)) {

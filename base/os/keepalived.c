@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/number.h"
+#include "base/os/shortage.h"
 
 const char *keepalived_find(const char *root)
 {
@@ -14,7 +15,7 @@ const char *keepalived_find(const char *root)
     for (size_t i = 0; i < COUNT_OF(places); i++) {
         char path[PATH_MAX];
         (void)snprintf(path, sizeof(path), "%s%s", root, places[i]);
-        if (access(path, X_OK) == 0)
+        if (shortage_check("find keepalived", access(path, X_OK)) == 0)
             return places[i];
     }
     return NULL;

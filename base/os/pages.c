@@ -1,10 +1,12 @@
 #include "base/os/pages.h"
 
+#include <errno.h>
 #include <stdint.h>
 #include <sys/mman.h>
 
 #include "base/check.h"
 #include "base/number.h"
+#include "base/os/shortage.h"
 
 #define HUGE_PAGE_SIZE  ((size_t)2 << 20)
 #define SMALL_PAGE_SIZE ((size_t)4096)
@@ -18,8 +20,10 @@ enum error pages_map(size_t size, void **memory)
     size_t slack = whole >= HUGE_PAGE_SIZE ? HUGE_PAGE_SIZE : 0;
     uint8_t *mapped =
         mmap(NULL, whole + slack, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    if (mapped == MAP_FAILED)
+    if (mapped == MAP_FAILED) {
+        shortage_report("map memory", errno);
         return ERROR_NO_MEMORY;
+    }
     if (slack) {
         // A huge page starts where its size divides the address: give back what is around that.
         uint8_t *aligned = (uint8_t *)round_up_u64((uintptr_t)mapped, HUGE_PAGE_SIZE);

@@ -18,6 +18,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/os/shortage.h"
 
 // Debian 12's headers end at version 2 of Landlock.
 #define LANDLOCK_ABI_REFER  2
@@ -112,8 +113,9 @@ static bool enter_landlock(bool runs_programs)
             LANDLOCK_ACCESS_FS_EXECUTE | LANDLOCK_ACCESS_FS_MAKE_FIFO | LANDLOCK_ACCESS_FS_MAKE_SYM;
         ruleset.scopes = landlock_abi() >= LANDLOCK_ABI_SCOPES ? SCOPE_SIGNAL : 0;
     }
-    const struct landlock_path_beneath_attr renames = {.allowed_access = LANDLOCK_ACCESS_FS_REFER,
-                                                       .parent_fd = open("/", O_PATH | O_CLOEXEC)};
+    const struct landlock_path_beneath_attr renames = {
+        .allowed_access = LANDLOCK_ACCESS_FS_REFER,
+        .parent_fd = shortage_check("open /", open("/", O_PATH | O_CLOEXEC))};
     int fd = (int)syscall(SYS_landlock_create_ruleset, &ruleset, sizeof(ruleset), 0);
     bool has_entered =
         fd >= 0 &&

@@ -5,6 +5,7 @@
 #include <sys/epoll.h>
 
 #include "base/os/clock.h"
+#include "base/os/shortage.h"
 
 #define TIMEOUT_MS 2000 // that a name server always gets for a reply
 #define EDNS_SIZE  4096 // the most that c-ares 1.18 receives
@@ -63,7 +64,7 @@ static void watch_socket(void *context, ares_socket_t fd, int readable, int writ
     if (!event.events)
         epoll_ctl(client->epoll_fd, EPOLL_CTL_DEL, fd, NULL);
     else if (epoll_ctl(client->epoll_fd, EPOLL_CTL_MOD, fd, &event) != 0)
-        epoll_ctl(client->epoll_fd, EPOLL_CTL_ADD, fd, &event);
+        shortage_check("add to an epoll", epoll_ctl(client->epoll_fd, EPOLL_CTL_ADD, fd, &event));
 }
 
 // c-ares doubles the timeout with each attempt. Since 1.32 it starts as low as 250 ms for a server

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/stat.h>
@@ -11,6 +12,7 @@
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "base/os/file.h"
+#include "base/os/shortage.h"
 #include "base/resolver/resolver_priv.h"
 
 #define RESOLV_CONF "/etc/resolv.conf"
@@ -120,13 +122,13 @@ enum error resolver_create(struct resolver **resolver, char *errbuf, size_t errb
     if (!created)
         return error_explain(errbuf, errbuf_size, ERROR_NO_MEMORY,
                              "cannot start the DNS resolver: out of memory");
-    created->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-    created->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    created->epoll_fd = shortage_check("create an epoll", epoll_create1(EPOLL_CLOEXEC));
+    created->wake_fd = shortage_check("create an eventfd", eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
     restamp(RESOLV_CONF, &created->resolv_conf);
     struct epoll_event event = {.events = EPOLLIN, .data = {.fd = created->wake_fd}};
     const char *error = epoll_ctl(created->epoll_fd, EPOLL_CTL_ADD, created->wake_fd, &event) == 0
                             ? load_resolv_conf(created)
-                            : "no file descriptor";
+                            : strerror(errno);
     if (error) {
         resolver_destroy(created);
         return error_explain(errbuf, errbuf_size, ERROR_SYSTEM,

@@ -1,6 +1,7 @@
 // The owner's half of the statistics segment. The reader's half, which trusts nothing that this
 // one wrote, is stats_reader.c.
 #include <ctype.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/os/shortage.h"
 #include "base/stats/histogram.h"
 #include "base/stats/stats_priv.h"
 
@@ -131,7 +133,8 @@ static struct stats_header stats_lay_out(const struct stats_family *families, si
 static enum error stats_map(struct stats *stats, uint64_t size)
 {
     const int seals = F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_FUTURE_WRITE | F_SEAL_SEAL;
-    stats->fd = memfd_create("weir-statistics", MFD_CLOEXEC | MFD_ALLOW_SEALING);
+    stats->fd = shortage_check("create the statistics",
+                               memfd_create("weir-statistics", MFD_CLOEXEC | MFD_ALLOW_SEALING));
     if (stats->fd < 0)
         return ERROR_SYSTEM;
     if (ftruncate(stats->fd, (off_t)size) != 0)
@@ -147,6 +150,7 @@ static enum error stats_map(struct stats *stats, uint64_t size)
 fail_unmap:
     munmap(stats->base, size);
 fail_close:
+    shortage_report("create the statistics", errno);
     close(stats->fd);
     return ERROR_SYSTEM;
 }

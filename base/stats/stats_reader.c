@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/os/shortage.h"
 #include "base/stats/histogram.h"
 #include "base/stats/stats_priv.h"
 
@@ -103,8 +104,10 @@ enum error stats_reader_open(int fd, struct stats_reader **reader)
     if (error)
         return error;
     const uint8_t *base = mmap(NULL, size, PROT_READ, MAP_SHARED, fd, 0);
-    if (base == MAP_FAILED)
+    if (base == MAP_FAILED) {
+        shortage_report("map the statistics", errno);
         return ERROR_SYSTEM;
+    }
 
     struct stats_header header;
     memcpy(&header, base, sizeof(header));
@@ -128,7 +131,7 @@ enum error stats_reader_open(int fd, struct stats_reader **reader)
             goto fail_free;
         }
     }
-    opened->fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+    opened->fd = shortage_check("keep the statistics open", fcntl(fd, F_DUPFD_CLOEXEC, 0));
     *reader = opened;
     return ERROR_NONE;
 

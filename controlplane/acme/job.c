@@ -6,6 +6,7 @@
 #include "base/ipc/json_get.h"
 #include "base/memory.h"
 #include "base/os/clock.h"
+#include "base/os/shortage.h"
 #include "controlplane/acme/job_priv.h"
 #include "controlplane/acme/schedule.h"
 
@@ -112,7 +113,7 @@ struct acme_job *acme_job_start(const json_t *input)
     job->wish = json_object_get(job->input, "wish");
     job->entry = json_object_get(job->input, "entry");
     job->curl = curl_easy_init();
-    if (job->curl && pthread_create(&job->thread, NULL, run, job) == 0) {
+    if (job->curl && thread_start(&job->thread, run, job)) {
         pthread_setname_np(job->thread, "weir-acme");
         return job;
     }

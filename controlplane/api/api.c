@@ -12,6 +12,7 @@
 #include "base/number.h"
 #include "base/os/clock.h"
 #include "base/os/file.h"
+#include "base/os/shortage.h"
 #include "controlplane/api/address_priv.h"
 #include "controlplane/api/api_priv.h"
 
@@ -112,7 +113,7 @@ enum error api_create(const struct api_options *options, struct api **api, char 
     made->acceptors[DOOR_ADDRESS].fd = -1;
     descriptor_account_init(&made->descriptors);
     made->local = options->opened ? *options->opened : (struct ipc_listener){.fd = -1};
-    made->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
+    made->epoll_fd = shortage_check("create an epoll", epoll_create1(EPOLL_CLOEXEC));
     random_os_bytes(&made->brake.key, sizeof(made->brake.key));
     const struct tls_files files = {options->certificate, options->private_key, options->clients};
     enum error error = files.certificate ? tls_create(&files, &made->tls, why) : ERROR_NONE;

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/os/shortage.h"
 #include "controlplane/api/api_priv.h"
 
 struct task {
@@ -50,7 +51,7 @@ static void start_first(struct helper *helper)
 {
     struct task *task = helper->first;
     CHECK(!helper->has_thread);
-    helper->has_thread = pthread_create(&helper->thread, NULL, run, task) == 0;
+    helper->has_thread = thread_start(&helper->thread, run, task);
     if (!helper->has_thread) // the operator needs the reply more than a prompt event loop
         run(task);
 }

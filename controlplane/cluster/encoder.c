@@ -4,6 +4,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "base/os/shortage.h"
 #include "base/transport/transport.h"
 #include "controlplane/cluster/machines.h"
 
@@ -54,7 +55,7 @@ void encoder_start(struct encoder *encoder, struct transport *transport, json_t 
     encoder->transport = transport;
     encoder->encode = function;
     encoder->image = image;
-    encoder->has_thread = pthread_create(&encoder->thread, NULL, run, encoder) == 0;
+    encoder->has_thread = thread_start(&encoder->thread, run, encoder);
     if (!encoder->has_thread) // a pause is better than a journal that keeps growing
         encode(encoder, NULL);
 }

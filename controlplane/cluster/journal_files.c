@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/os/reclaim.h"
+#include "base/os/shortage.h"
 #include "controlplane/cluster/journal.h"
 
 // A commit waits for each step, so a larger one shows in the p99 latency.
@@ -57,7 +58,10 @@ static void finish(struct file *file, enum error error)
 
 static enum error error_of(int32_t result)
 {
-    return result >= 0 || result == -ENOSPC || result == -EDQUOT ? ERROR_NO_SPACE : ERROR_DEVICE;
+    if (result >= 0 || result == -ENOSPC || result == -EDQUOT)
+        return ERROR_NO_SPACE;
+    shortage_report("write the journal", -result);
+    return ERROR_DEVICE;
 }
 
 // A disk that is nearly full takes a part, and says why when it is asked for the rest.
@@ -103,7 +107,7 @@ static enum error read_whole(int fd, uint8_t *memory, size_t size)
     for (size_t at = 0; at < size;) {
         size_t left = size - at;
         ssize_t got = pread(fd, memory + at, left < READ_MAX ? left : READ_MAX, (off_t)at);
-        if (got <= 0)
+        if (shortage_check("read the journal", (int)got) <= 0)
             return ERROR_DEVICE;
         at += (size_t)got;
     }
@@ -116,7 +120,7 @@ static enum error files_read(struct journal_disk *disk, uint32_t number, uint8_t
 {
     struct file *file = &((struct files *)disk)->files[number];
     *size = file->ready;
-    if (fdatasync(file->fd) < 0)
+    if (shortage_check("flush the journal", fdatasync(file->fd)) < 0)
         return ERROR_DEVICE;
     if (*size == 0)
         return ERROR_NONE;

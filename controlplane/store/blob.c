@@ -7,6 +7,7 @@
 #include "base/ipc/json_get.h"
 #include "base/memory.h"
 #include "base/os/file.h"
+#include "base/os/shortage.h"
 #include "controlplane/store/blob_priv.h"
 
 void blob_directory_of(const char *state, char directory[static FILE_STORE_DIRECTORY_SIZE])
@@ -46,7 +47,8 @@ struct blob_path blob_path_of(const char *directory, const char *id)
 bool blob_exists(const char *directory, const json_t *entry)
 {
     struct stat status;
-    return stat(blob_path_of(directory, get_text(entry, "id")).text, &status) == 0 &&
+    const int result = stat(blob_path_of(directory, get_text(entry, "id")).text, &status);
+    return shortage_check("examine a file", result) == 0 &&
            status.st_size == get_integer(entry, "size");
 }
 

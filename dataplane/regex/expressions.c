@@ -9,6 +9,7 @@
 #include "base/containers/intern.h"
 #include "base/memory.h"
 #include "base/os/scheduling.h"
+#include "base/os/shortage.h"
 
 #define KNOWN_SETS 64U
 
@@ -168,7 +169,7 @@ void expressions_compile(struct expressions *set)
     }
     pthread_mutex_unlock(&lock);
     pthread_t thread;
-    if (needs_compiler && pthread_create(&thread, NULL, run_compiler, NULL) != 0)
+    if (needs_compiler && !thread_start(&thread, run_compiler, NULL))
         compile_waiting();
 }
 

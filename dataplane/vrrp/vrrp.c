@@ -14,6 +14,7 @@
 #include "base/os/file.h"
 #include "base/os/keepalived.h"
 #include "base/os/reap.h"
+#include "base/os/shortage.h"
 #include "base/stats/stats.h"
 #include "dataplane/vrrp/vrrp_priv.h"
 
@@ -162,7 +163,8 @@ void vrrp_send_update(int fd, const struct config *config, int deduction, bool w
     if (with_conf)
         vrrp_print_keepalived_conf(config, NULL, out);
     CHECK(fclose(out) == 0);
-    send(fd, text, strlen(text), MSG_DONTWAIT | MSG_NOSIGNAL);
+    if (send(fd, text, strlen(text), MSG_DONTWAIT | MSG_NOSIGNAL) < 0)
+        shortage_report("reach weir-vrrp", errno);
 }
 
 void vrrp_update(struct vrrp *vrrp, const struct config *config,
@@ -246,8 +248,10 @@ bool vrrp_receive(struct vrrp *vrrp)
         text[size] = '\0';
         changed |= take_report(vrrp, text);
     }
-    if (size < 0) // the end of the socket follows ECONNRESET
+    if (size < 0) { // the end of the socket follows ECONNRESET
+        shortage_report("reach weir-vrrp", errno);
         return changed;
+    }
     log_error("weir-vrrp has exited: this node cannot become active",
               LOG_STRING("remedy", "run weirctl upgrade, or restart weir-dataplane"));
     if (vrrp->supervisor > 0)

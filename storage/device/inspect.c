@@ -7,6 +7,7 @@
 
 #include "base/bytes/span.h"
 #include "base/os/pages.h"
+#include "base/os/shortage.h"
 
 #define CHUNK_SIZE (1u << 20)
 #define GLANCE_MAX (64ull << 20) // bytes that are read of a disk too large to be read in full
@@ -43,7 +44,7 @@ static enum device_fill find_data(int fd, uint64_t budget, void *chunk)
 {
     for (uint64_t at = 0; (at = skip_holes(fd, at)) != UINT64_MAX; at += CHUNK_SIZE) {
         ssize_t size = pread(fd, chunk, CHUNK_SIZE, (off_t)at);
-        if (size < 0)
+        if (shortage_check("read the disk", (int)size) < 0)
             return DEVICE_UNREADABLE;
         if (size > 0 && !span_is_zero(span_of(chunk, (size_t)size)))
             return DEVICE_HAS_DATA;

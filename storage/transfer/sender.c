@@ -23,6 +23,7 @@
 #include "base/containers/mailbox.h"
 #include "base/log.h"
 #include "base/os/clock.h"
+#include "base/os/shortage.h"
 #include "storage/transfer/sender_priv.h"
 #include "storage/transfer/unpack_priv.h"
 
@@ -484,7 +485,7 @@ enum error sender_create(const char *name, const struct sender_settings *setting
                                            choose_partition);
     if (made->event_fd < 0 ||
         mailbox_create(BACKLOG_JOBS, sizeof(struct job *), &made->submitted) ||
-        pthread_create(&made->thread, NULL, run, made)) {
+        !thread_start(&made->thread, run, made)) {
         free_sender(made);
         return ERROR_SYSTEM;
     }

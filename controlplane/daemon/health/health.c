@@ -9,6 +9,7 @@
 #include "base/ipc/json_get.h"
 #include "base/log.h"
 #include "base/os/clock.h"
+#include "base/os/shortage.h"
 #include "controlplane/daemon/health/health_priv.h"
 
 #define RETRY_NS     (500ull * NANOSECONDS_PER_MILLISECOND)
@@ -84,7 +85,8 @@ static void is_checked(void *context, uint64_t key, const char *why, bool is_sho
 static bool watch(const struct health *health, int fd)
 {
     struct epoll_event event = {.events = EPOLLIN};
-    return fd >= 0 && epoll_ctl(health->epoll_fd, EPOLL_CTL_ADD, fd, &event) == 0;
+    return fd >= 0 && shortage_check("add to an epoll",
+                                     epoll_ctl(health->epoll_fd, EPOLL_CTL_ADD, fd, &event)) == 0;
 }
 
 enum error health_create(const struct health_options *options, struct health **health)
@@ -93,8 +95,9 @@ enum error health_create(const struct health_options *options, struct health **h
     if (!made)
         return ERROR_NO_MEMORY;
     made->options = *options;
-    made->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-    made->timer_fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK);
+    made->epoll_fd = shortage_check("create an epoll", epoll_create1(EPOLL_CLOEXEC));
+    made->timer_fd = shortage_check("create a timer",
+                                    timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK));
     uint64_t seed = random_os_u64();
     enum error error = targets_create(options->name, seed, clock_monotonic_ns(), &made->targets);
     if (!error)

@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "base/os/file.h"
+#include "base/os/shortage.h"
 #include "controlplane/daemon/node/authorship.h"
 #include "controlplane/daemon/node/effects.h"
 #include "controlplane/daemon/node/node_note.h"
@@ -32,13 +33,14 @@ enum error node_create(const struct node_options *options, struct node **node)
     struct node *made = calloc(1, sizeof(*made));
     if (!made)
         return ERROR_NO_MEMORY;
-    made->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
+    made->epoll_fd = shortage_check("create an epoll", epoll_create1(EPOLL_CLOEXEC));
     made->render = (struct render){.discovery = options->discovery,
                                    .commit = options->commit,
                                    .store = options->store,
                                    .name = options->name};
     if (epoll_ctl(made->epoll_fd, EPOLL_CTL_ADD, render_start(&made->render),
                   &(struct epoll_event){.events = EPOLLIN}) != 0) {
+        shortage_report("add to an epoll", errno);
         close(made->epoll_fd);
         render_fini(&made->render);
         free(made);
@@ -352,7 +354,8 @@ struct ipc_client *node_connect(const struct node *node)
     if (ipc_client_open(node->options.socket, &client, why, sizeof(why)) != ERROR_NONE)
         return NULL;
     // If this fails the reply is seen when the loop turns for another reason.
-    epoll_ctl(node->epoll_fd, EPOLL_CTL_ADD, ipc_client_fd(client), &event);
+    shortage_check("add to an epoll",
+                   epoll_ctl(node->epoll_fd, EPOLL_CTL_ADD, ipc_client_fd(client), &event));
     return client;
 }
 

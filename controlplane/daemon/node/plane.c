@@ -1,5 +1,6 @@
 #include "controlplane/daemon/node/plane.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +11,7 @@
 #include "base/ipc/json_get.h"
 #include "base/log.h"
 #include "base/os/clock.h"
+#include "base/os/shortage.h"
 
 #define RETRY_NS     (100ull * NANOSECONDS_PER_MILLISECOND)
 #define POLL_NS      (2 * NANOSECONDS_PER_MILLISECOND) // for the reply to a call
@@ -37,7 +39,7 @@ enum error plane_create(const char *socket, struct plane **plane)
         return ERROR_NO_MEMORY;
     made->socket = socket;
     made->since_ns = clock_realtime_ns();
-    made->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
+    made->epoll_fd = shortage_check("create an epoll", epoll_create1(EPOLL_CLOEXEC));
     if (made->epoll_fd < 0) {
         free(made);
         return ERROR_SYSTEM;
@@ -162,7 +164,8 @@ static void look(struct plane *plane, uint64_t now_ns)
         int fd = ipc_client_fd(plane->client);
         error = epoll_ctl(plane->epoll_fd, EPOLL_CTL_ADD, fd, &event) == 0 ? ask(plane, now_ns)
                                                                            : ERROR_SYSTEM;
-        snprintf(why, sizeof(why), "cannot send a request: %s", error_text(error));
+        snprintf(why, sizeof(why), "cannot send a request: %s",
+                 error == ERROR_SYSTEM ? strerror(errno) : error_text(error));
     }
     if (error)
         lose(plane, error, why, now_ns);

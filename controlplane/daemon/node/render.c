@@ -14,6 +14,7 @@
 #include "base/ipc/json_get.h"
 #include "base/log.h"
 #include "base/os/clock.h"
+#include "base/os/shortage.h"
 
 static void forget(struct rendered *rendered)
 {
@@ -30,7 +31,8 @@ static void wake(void *render)
 int render_start(struct render *render)
 {
     helper_inbox_init(&render->inbox, wake, render);
-    return render->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    return render->wake_fd =
+               shortage_check("create an eventfd", eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
 }
 
 void render_fini(struct render *render)

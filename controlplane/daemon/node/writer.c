@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/os/file.h"
+#include "base/os/shortage.h"
 #include "controlplane/daemon/node/authorship.h"
 
 static int install(const struct writer *writer)
@@ -20,6 +21,7 @@ static void flushed(struct ring_operation *operation, int32_t result, uint32_t f
     struct writer *writer = (struct writer *)operation;
     close(writer->fd);
     writer->busy = false;
+    shortage_report("flush a file", -result);
     if (writer->of_folder)
         return; // the file is there, whatever becomes of its folder
     writer->system_error = result < 0 ? -result : install(writer);

@@ -3,6 +3,7 @@
 #include "base/config/config.h"
 #include "base/config/origins.h"
 #include "base/os/scheduling.h"
+#include "base/os/shortage.h"
 #include "dataplane/daemon/config/diagnosis.h"
 #include "dataplane/stream/worker/expiry.h"
 #include "dataplane/stream/worker/services.h"
@@ -81,7 +82,7 @@ enum error precompile_request(struct precompile *precompile, const struct config
     precompile->loads_lists = loads_lists;
     precompile->config = config_hold(config);
     atomic_store(&precompile->done, false);
-    precompile->running = pthread_create(&precompile->thread, NULL, run, precompile) == 0;
+    precompile->running = thread_start(&precompile->thread, run, precompile);
     if (precompile->running) {
         return ERROR_EMPTY;
     }

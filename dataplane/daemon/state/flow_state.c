@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "base/os/file.h"
+#include "base/os/shortage.h"
 #include "dataplane/daemon/daemon.h"
 
 const struct plane_state *flow_state_map(int fd, struct flow_state_map *map, const char **why)
@@ -21,8 +22,10 @@ const struct plane_state *flow_state_map(int fd, struct flow_state_map *map, con
     size_t size = (size_t)file.st_size;
     void *bytes = size ? mmap(NULL, size, PROT_READ, MAP_SHARED | MAP_POPULATE, fd, 0) : NULL;
     *why = "it does not fit into memory";
-    if (bytes == MAP_FAILED)
+    if (bytes == MAP_FAILED) {
+        shortage_report("map the saved flows", errno);
         return NULL;
+    }
     map->bytes = (struct span){.data = bytes, .size = size};
     return plane_state_parse(map->bytes, &map->state, why) ? NULL : &map->state;
 }

@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/number.h"
 #include "base/os/host.h"
+#include "base/os/shortage.h"
 #include "dataplane/packet/port/port_priv.h"
 #include "dataplane/packet/port/system_priv.h"
 
@@ -230,7 +231,8 @@ char *port_handover_tap_device(const char *device)
         port_device_argument(device, "mac", mac, sizeof(mac)) ||
         !port_device_argument(device, "iface", request.ifr_name, sizeof(request.ifr_name)))
         return NULL;
-    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    int fd = shortage_check("keep a TAP port's MAC address",
+                            socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
     bool exists = fd >= 0 && ioctl(fd, SIOCGIFHWADDR, &request) == 0;
     if (fd >= 0)
         close(fd);

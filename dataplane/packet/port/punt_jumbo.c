@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/number.h"
+#include "base/os/shortage.h"
 #include "dataplane/packet/port/netlink.h"
 #include "dataplane/packet/port/port_priv.h"
 
@@ -30,7 +31,8 @@ int port_tap_open_idle_queue(uint32_t interface)
     struct ifreq detach = {.ifr_flags = IFF_DETACH_QUEUE};
     if (!if_indextoname(interface, attach.ifr_name))
         return -errno;
-    int fd = open("/dev/net/tun", O_RDWR | O_NONBLOCK | O_CLOEXEC);
+    int fd =
+        shortage_check("open a TAP queue", open("/dev/net/tun", O_RDWR | O_NONBLOCK | O_CLOEXEC));
     if (fd < 0)
         return -errno;
     if (ioctl(fd, TUNSETIFF, &attach) == 0 && ioctl(fd, TUNSETQUEUE, &detach) == 0)

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "base/os/shortage.h"
 #include "dataplane/stream/filter/filter.h"
 
 // In the order of struct http3_counts.
@@ -130,8 +131,11 @@ static json_t *save(const struct service_context *context)
     json_t *inboxes = json_array();
     for (const struct http3_inbox *inbox = own.inboxes; inbox && inbox < own.inboxes + own.count;
          inbox++)
-        json_array_append_new(inboxes, json_pack("[i, i, i]", fcntl(inbox->fd, F_DUPFD_CLOEXEC, 0),
-                                                 inbox->generation, inbox->worker));
+        json_array_append_new(
+            inboxes,
+            json_pack("[i, i, i]",
+                      shortage_check("hand over HTTP/3", fcntl(inbox->fd, F_DUPFD_CLOEXEC, 0)),
+                      inbox->generation, inbox->worker));
     return json_pack("{s:o}", "inboxes", inboxes);
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/os/clock.h"
+#include "base/os/shortage.h"
 #include "dataplane/cache/tier.h"
 #include "dataplane/stream/worker/streams_priv.h"
 
@@ -57,7 +58,8 @@ void streams_inherit_purges(struct streams *streams, const struct streams_handov
     if (!streams->cache || handover->purges_fd < 0)
         return;
     struct purge_relay *relay = http_cache_relay(streams->cache);
-    relay->fd = fcntl(handover->purges_fd, F_DUPFD_CLOEXEC, 0);
+    relay->fd = shortage_check("share purges with the old process",
+                               fcntl(handover->purges_fd, F_DUPFD_CLOEXEC, 0));
     relay->offset = handover->purges_offset;
     purge_relay_receive(relay, http_cache_store(streams->cache));
 }

@@ -5,6 +5,7 @@
 
 #include "base/containers/mailbox.h"
 #include "base/os/scheduling.h"
+#include "base/os/shortage.h"
 #include "dataplane/stream/filter/rate_limit/limiter/sync_priv.h"
 
 #define FLUSH_NS (500 * NANOSECONDS_PER_MILLISECOND) // for the last counts, at a stop
@@ -71,7 +72,7 @@ enum error limit_sync_prepare(struct limit_sync *sync, const struct config *conf
         store_session_init(session, sync);
     sync->session = session;
     sync->start_errbuf = errbuf;
-    if (session && pthread_create(&sync->thread, NULL, run, sync) == 0) {
+    if (session && thread_start(&sync->thread, run, sync)) {
         TEMP_FAILURE_RETRY(sem_wait(&sync->started));
         if (!sync->start_error)
             return ERROR_NONE;

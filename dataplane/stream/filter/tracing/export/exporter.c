@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "base/os/scheduling.h"
+#include "base/os/shortage.h"
 #include "dataplane/stream/filter/tracing/export/collector_priv.h"
 
 #define QUEUE_MESSAGES 16384U                              // per worker: 4 MiB
@@ -218,7 +219,7 @@ enum error trace_exporter_create(uint32_t workers, struct tracing_counts *counts
         queue->exporter = self;
         error = mailbox_create(QUEUE_MESSAGES, TRACE_MESSAGE_SIZE, &queue->mailbox);
     }
-    if (!error && pthread_create(&self->thread, NULL, run, self) != 0)
+    if (!error && !thread_start(&self->thread, run, self))
         error = ERROR_SYSTEM;
     if (error) {
         free_exporter(self);
