@@ -11,6 +11,7 @@
 #include "base/ipc/ipc_priv.h"
 #include "base/os/clock.h"
 #include "base/os/monitor_client.h"
+#include "base/os/shortage.h"
 
 // Descriptors that may come with one reply; the kernel closes what is more.
 #define DESCRIPTORS_MAX 4
@@ -80,6 +81,7 @@ enum error ipc_client_open(const char *path, struct ipc_client **client, char *w
 fail_close:
     close(opened->fd);
 fail_free:
+    shortage_report("connect to a local socket", errno);
     free(opened);
     return error;
 }
@@ -128,7 +130,7 @@ static enum error ipc_client_send(struct ipc_client *client)
             return ERROR_EMPTY;
         else if (errno == EPIPE || errno == ECONNRESET)
             client->request_sent = client->request_size; // maybe after a reply that says why
-        else if (errno != EINTR)
+        else if (shortage_report("send a local request", errno) || errno != EINTR)
             return ERROR_SYSTEM;
     }
     return ERROR_NONE;
@@ -168,6 +170,7 @@ static enum error ipc_client_receive_some(struct ipc_client *client, size_t size
     if (n < 0) {
         if (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR)
             return ERROR_EMPTY;
+        shortage_report("receive a local reply", errno);
         return errno == ECONNRESET ? ERROR_CLOSED : ERROR_SYSTEM;
     }
     ipc_take_descriptors(&message, &client->reply_fd);

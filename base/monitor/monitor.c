@@ -15,6 +15,7 @@
 #include "base/monitor/grants_priv.h"
 #include "base/os/file.h"
 #include "base/os/reap.h"
+#include "base/os/shortage.h"
 
 #define CHANNEL_FD       (STDERR_FILENO + 1)
 #define BUFFER_BYTES_MAX (64U << 20)
@@ -328,12 +329,16 @@ static _Noreturn void run(const struct monitor_options *options, int channel)
         struct monitor_reply reply;
         int fd = -1;
         ssize_t size = monitor_receive(CHANNEL_FD, &request, sizeof(request), &fd);
+        if (size < 0 && shortage_back_off("receive a request in weir-monitor", errno))
+            continue;
         if (size <= 0)
             _exit(EXIT_SUCCESS);
         monitor_serve(monitor, span_of(&request, (size_t)size), fd, &reply);
         if (fd >= 0) // before the reply, so that the daemon's close() frees the port
             close(fd);
-        monitor_send(CHANNEL_FD, &reply, sizeof(reply), reply.fd);
+        while (monitor_send(CHANNEL_FD, &reply, sizeof(reply), reply.fd) < 0 &&
+               shortage_back_off("send a reply from weir-monitor", errno))
+            continue;
         if (reply.fd >= 0)
             close(reply.fd);
     }

@@ -12,6 +12,7 @@
 
 #include "base/log.h"
 #include "base/os/file.h"
+#include "base/os/shortage.h"
 #include "base/os/state_store.h"
 
 // The file may have keys, and its directory may be writable by others.
@@ -21,7 +22,9 @@ static bool is_usable(const struct mapped_file *file, int fd)
     uint64_t magic;
     return fstat(fd, &status) == 0 && S_ISREG(status.st_mode) && status.st_uid == geteuid() &&
            (status.st_mode & 077) == 0 && status.st_size == (off_t)file->size &&
-           pread(fd, &magic, sizeof(magic), 0) == sizeof(magic) && magic == file->magic;
+           shortage_check("read a file", (int)pread(fd, &magic, sizeof(magic), 0)) ==
+               (int)sizeof(magic) &&
+           magic == file->magic;
 }
 
 // The blocks are allocated now, because a write to the mapping could not report a full disk.
@@ -85,11 +88,12 @@ static void *map_file(const struct mapped_file *file, const char *socket_path)
     int fd = state_store_descriptor(path);
     if (fd < 0)
         fd = open(path, O_RDWR | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    const bool may_be_intact = fd < 0 && shortage_report("open a file", errno);
     if (fd >= 0 && !is_usable(file, fd)) {
         log_warning(file->damaged, LOG_STRING("path", path));
         fd_close(&fd);
     }
-    if (fd < 0)
+    if (fd < 0 && !may_be_intact)
         fd = create_file(path, file->size);
     return mapped_file_map(path, fd, file->size, file->unavailable);
 }

@@ -5,13 +5,16 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/os/shortage.h"
+
 size_t pattern_directory_size(const char *pattern)
 {
     char directory[PATH_MAX] = "";
     size_t size = 0;
     for (size_t i = 0; pattern[i] && i + 1 < sizeof(directory); i++) {
         directory[i] = pattern[i];
-        if (pattern[i] == '/' && access(directory, F_OK) == 0)
+        if (pattern[i] == '/' &&
+            shortage_check("examine a directory", access(directory, F_OK)) == 0)
             size = i + 1;
     }
     return size;

@@ -17,6 +17,7 @@
 #include "base/number.h"
 #include "base/os/clock.h"
 #include "base/os/file.h"
+#include "base/os/shortage.h"
 #include "base/os/write_error.h"
 
 #define STALL_NS NANOSECONDS_PER_SECOND
@@ -275,7 +276,8 @@ int state_store_descriptor(const char *path)
 {
     pthread_mutex_lock(&store.mutex);
     const struct entry *entry = find_entry(path);
-    int fd = entry ? fcntl(entry->item.fd, F_DUPFD_CLOEXEC, 0) : -1;
+    int fd =
+        entry ? shortage_check("open a state file", fcntl(entry->item.fd, F_DUPFD_CLOEXEC, 0)) : -1;
     pthread_mutex_unlock(&store.mutex);
     return fd;
 }
@@ -291,7 +293,7 @@ static int reopen(int fd)
     if (fcntl(fd, F_GET_SEALS) < 0 || fstat(fd, &status) != 0 || status.st_nlink > 0)
         return -1;
     (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
-    return open(path, O_RDONLY | O_CLOEXEC);
+    return shortage_check("open a state file", open(path, O_RDONLY | O_CLOEXEC));
 }
 
 void state_store_import(const struct state_item *item)

@@ -11,8 +11,10 @@
 #include "base/hash/random.h"
 #include "base/log.h"
 #include "base/os/clock.h"
+#include "base/os/file.h"
 #include "base/os/monitor_client.h"
 #include "base/os/reclaim.h"
+#include "base/os/shortage.h"
 #include "base/transport/server_socket.h"
 #include "controlplane/cluster/cluster_priv.h"
 #include "controlplane/cluster/identity.h"
@@ -334,6 +336,24 @@ static enum error open_journal(struct cluster *cluster, bool founds, char *why)
     return error;
 }
 
+static enum error refuse_folder(const char *folder, char *why)
+{
+    return error_explain(why, ERRBUF_SIZE, ERROR_SYSTEM, "cannot read %s: %s", folder,
+                         strerror(errno));
+}
+
+// The journal comes first, because a start refuses an identity without one.
+static enum error create_cluster(const struct cluster_options *options, char *why)
+{
+    struct journal_disk *disk;
+    enum error error =
+        journal_files_open(transport_ring(options->transport), options->folder, &disk, why);
+    if (error)
+        return error;
+    disk->calls->close(disk);
+    return identity_found(options->folder, false, why);
+}
+
 // A member of a cluster that it belongs to, that it joins, or that is new. `*founds`: it is the
 // first. Who joined may have been stopped before it heard of the others, and must not go on without
 // them: so that is told by what it keeps.
@@ -342,8 +362,10 @@ static enum error identify(struct cluster *cluster, const struct cluster_options
 {
     struct identity_paths paths = identity_paths(options->folder);
     bool belongs = access(paths.authority, F_OK) == 0;
-    if (belongs &&
-        !journal_files_exist(options->folder)) // it could vote twice, or split the cluster
+    const bool has_journal = belongs && journal_files_exist(options->folder);
+    if (!has_journal && shortage_report("examine a file", errno))
+        return refuse_folder(options->folder, why);
+    if (belongs && !has_journal) // it could vote twice, or split the cluster
         return error_explain(why, ERRBUF_SIZE, ERROR_INVALID,
                              "%s has a node's identity but no journal: remove the directory, then "
                              "remove the node from its cluster and join again, or restore a backup",
@@ -363,11 +385,12 @@ static enum error identify(struct cluster *cluster, const struct cluster_options
     if (!belongs)
         remove(paths.token);
     if (!error && !belongs)
-        error = options->join ? duties_join(cluster, options, why)
-                              : identity_found(options->folder, false, why);
+        error = options->join ? duties_join(cluster, options, why) : create_cluster(options, why);
     *founds = access(paths.token, F_OK) != 0;
     if (error)
         return error;
+    if (*founds && errno != ENOENT)
+        return refuse_folder(options->folder, why);
     error = identity_sign(options->folder, options->name, why);
     if (error != ERROR_SYSTEM || access(paths.member, R_OK) != 0)
         return error;
@@ -392,7 +415,7 @@ enum error cluster_open(const struct cluster_options *options, const struct clus
     made->ticket = made->settled = 1;
     snprintf(made->folder, sizeof(made->folder), "%s", options->folder);
     snprintf(made->self.name, sizeof(made->self.name), "%s", options->name);
-    bool is_known = access(identity_paths(options->folder).authority, F_OK) == 0;
+    bool is_known = file_may_exist(identity_paths(options->folder).authority);
     struct machine_seat seats[MACHINES_MAX] = {{&roster_machine, &made->roster}};
     for (uint32_t i = 0; i < options->seat_count; i++)
         seats[1 + i] = options->seats[i];

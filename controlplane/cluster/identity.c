@@ -166,7 +166,7 @@ static enum error make_pair(const char *name, const struct pair *authority, stru
 enum error identity_found(const char *folder, bool anew, char *why)
 {
     struct identity_paths paths = identity_paths(folder);
-    if (!anew && access(paths.authority, F_OK) == 0)
+    if (!anew && file_may_exist(paths.authority))
         return error_explain(why, ERRBUF_SIZE, ERROR_EXISTS,
                              "%s exists: this node already belongs to a cluster", paths.authority);
     struct pair authority;
@@ -214,7 +214,7 @@ enum error identity_number(const char *folder, uint64_t *number, uint32_t *versi
     char path[4096], text[32], *end;
     size_t size;
     snprintf(path, sizeof(path), "%s/member.number", folder);
-    if (access(path, F_OK) != 0 && errno == ENOENT) {
+    if (!file_may_exist(path) && errno == ENOENT) {
         random_os_bytes(number, sizeof(*number));
         size = (size_t)snprintf(text, sizeof(text), "%" PRIu64 "\n", (*number >> 1) | 1);
         if (write_file(path, text, size, why) != ERROR_NONE)

@@ -1,6 +1,7 @@
 // weir-controlplane: serves operators, Prometheus and other programs beside a data plane, until it
 // is told to stop.
 #include <ctype.h>
+#include <errno.h>
 #include <getopt.h>
 #include <signal.h>
 #include <stdio.h>
@@ -20,6 +21,7 @@
 #include "base/os/monitor_client.h"
 #include "base/os/notify.h"
 #include "base/os/privilege.h"
+#include "base/os/shortage.h"
 #include "base/ring/ring.h"
 #include "base/version.h"
 #include "controlplane/daemon/controlplane.h"
@@ -165,7 +167,10 @@ static int open_signals(void)
     sigaddset(&signals, SIGUSR2);
     sigprocmask(SIG_BLOCK, &signals, NULL);
     signal(SIGPIPE, SIG_IGN);
-    return signalfd(-1, &signals, SFD_NONBLOCK | SFD_CLOEXEC);
+    int fd = signalfd(-1, &signals, SFD_NONBLOCK | SFD_CLOEXEC);
+    if (fd < 0)
+        log_error("cannot receive signals", LOG_STRING("why", strerror(errno)));
+    return fd;
 }
 
 static void handed_over(void *context, const json_t *answer)
@@ -210,6 +215,7 @@ struct guest {
 
 static void is_readable(struct ring_operation *operation, int32_t result, uint32_t flags)
 {
+    shortage_back_off("wait for events", -result);
     ((struct guest *)operation)->waits = false;
 }
 
@@ -337,7 +343,7 @@ static int set_up(const char *const *values)
 
 static int run(const char *const *values, struct controlplane *controlplane)
 {
-    char why[ERRBUF_SIZE] = "out of memory";
+    char why[ERRBUF_SIZE] = "";
     struct guests guests;
     _Static_assert(ERRBUF_SIZE >= RING_WHY_SIZE, "all explain themselves to one reader");
     descriptors_raise_limit();
@@ -348,6 +354,7 @@ static int run(const char *const *values, struct controlplane *controlplane)
         return EXIT_FAILURE;
     }
     for (size_t i = 0; !error && i < controlplane_service_count; i++) {
+        snprintf(why, sizeof(why), "out of memory or file descriptors"); // unless it says more
         if (controlplane_services[i]->start)
             error = controlplane_services[i]->start(controlplane, values, why);
     }
@@ -483,6 +490,8 @@ int main(int argc, char **argv)
                                         .started_ns = clock_monotonic_ns(),
                                         .local.fd = -1,
                                         .signal_fd = open_signals()};
+    if (controlplane.signal_fd < 0)
+        return EXIT_FAILURE;
     char *folder = ipc_folder_make(values[OPTION_SOCKET]);
     status = run(values, &controlplane);
     ipc_folder_remove(folder);

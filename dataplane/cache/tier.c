@@ -10,6 +10,7 @@
 #include "base/os/clock.h"
 #include "base/os/file.h"
 #include "base/os/mapped_file.h"
+#include "base/os/shortage.h"
 #include "base/os/stall.h"
 #include "base/os/state_store.h"
 #include "dataplane/cache/tier_priv.h"
@@ -387,7 +388,7 @@ enum error tier_open(struct cache_store_options *options, struct cache_tier **ti
     sem_init(&made->started, 0, 0);
     if (options->removals_path)
         made->shadow = map_shadow(options->removals_path);
-    if (!made->path || pthread_create(&made->pthread, NULL, run, made) != 0) {
+    if (!made->path || !thread_start(&made->pthread, run, made)) {
         free_tier(made);
         return ERROR_NO_MEMORY;
     }

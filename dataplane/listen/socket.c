@@ -15,6 +15,7 @@
 #include "base/os/monitor_client.h"
 #include "base/os/privilege.h"
 #include "base/os/reclaim.h"
+#include "base/os/shortage.h"
 #include "base/os/write_error.h"
 #include "base/transport/server_socket.h"
 
@@ -46,11 +47,11 @@ static void remove_leftover(const struct transport_address *address)
     if (lstat(address->socket.local.sun_path, &status) != 0 || !S_ISSOCK(status.st_mode))
         return;
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0)
-        return;
-    if (connect(fd, &address->socket.any, address->size) < 0 && errno == ECONNREFUSED)
-        unlink(address->socket.local.sun_path);
-    close(fd);
+    int result = fd < 0 ? -1 : connect(fd, &address->socket.any, address->size);
+    if (result < 0 && errno == ECONNREFUSED)
+        result = unlink(address->socket.local.sun_path);
+    shortage_check("remove an old socket", result);
+    fd_close(&fd);
 }
 
 static struct transport_address address_of(const struct config_endpoint *endpoint)

@@ -21,6 +21,7 @@
 #include "base/os/clock.h"
 #include "base/os/descriptors.h"
 #include "base/os/reclaim.h"
+#include "base/os/shortage.h"
 #include "base/os/stall.h"
 #include "base/transport/descriptor_queue.h"
 #include "base/transport/handover.h"
@@ -526,8 +527,9 @@ static enum error start(struct log_worker *worker, int fd)
     enum error error = make_statistics(worker);
     if (!error && (error = mailbox_create(GUESTS, sizeof(int), &worker->guests)))
         snprintf(worker->why, sizeof(worker->why), "log: out of memory for the connection queue");
-    worker->fd =
-        !error && socket_is_bound_to(fd, &listener.address) ? fcntl(fd, F_DUPFD_CLOEXEC, 0) : -1;
+    worker->fd = !error && socket_is_bound_to(fd, &listener.address)
+                     ? shortage_check("keep the log's socket", fcntl(fd, F_DUPFD_CLOEXEC, 0))
+                     : -1;
     if (!error && worker->fd < 0) { // alone: another log would get half of its clients
         error = socket_bind(&listener, true, &worker->fd, worker->why);
         if (!error && (error = socket_start_listening(&listener, worker->fd, worker->why)))
@@ -536,7 +538,7 @@ static enum error start(struct log_worker *worker, int fd)
     if (error)
         return error;
     CHECK(sem_init(&worker->started, 0, 0) == 0 && sem_init(&worker->may_end, 0, 0) == 0);
-    if (pthread_create(&worker->thread, NULL, run, worker)) {
+    if (!thread_start(&worker->thread, run, worker)) {
         snprintf(worker->why, sizeof(worker->why), "log: cannot start its thread");
         close(worker->fd);
         return ERROR_SYSTEM;

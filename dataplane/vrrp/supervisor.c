@@ -9,6 +9,7 @@
 #include <signal.h>
 #include <stdarg.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/file.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
@@ -19,6 +20,7 @@
 #include "base/number.h"
 #include "base/os/clock.h"
 #include "base/os/file.h"
+#include "base/os/shortage.h"
 #include "dataplane/vrrp/vrrp_priv.h"
 
 #define PLANE_FD       STDIN_FILENO
@@ -58,7 +60,8 @@ __attribute__((format(printf, 1, 2))) static void report(const char *format, ...
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
-    send(PLANE_FD, text, strlen(text), MSG_DONTWAIT | MSG_NOSIGNAL);
+    shortage_check("run weir-vrrp",
+                   (int)send(PLANE_FD, text, strlen(text), MSG_DONTWAIT | MSG_NOSIGNAL));
 }
 
 static void set_role(struct supervisor *supervisor, enum vrrp_role role)
@@ -101,7 +104,9 @@ static _Noreturn void exec_keepalived(const struct supervisor *supervisor)
     sigprocmask(SIG_SETMASK, &none, NULL);
     prctl(PR_SET_PDEATHSIG, SIGTERM);
     setpgid(0, 0); // Ctrl-C at a terminal is for the data plane, which hands over first
-    dup2(open("/dev/null", O_RDONLY | O_CLOEXEC), STDIN_FILENO);
+    const int input = shortage_check("start keepalived", open("/dev/null", O_RDONLY | O_CLOEXEC));
+    if (dup2(input, STDIN_FILENO) < 0)
+        _exit(EXIT_FAILURE); // it must not inherit the data plane's socket
     dup2(supervisor->output_fd, STDOUT_FILENO);
     dup2(supervisor->output_fd, STDERR_FILENO);
     // Its own pid files let it run beside the system's keepalived. Without an environment, it
@@ -255,7 +260,7 @@ static bool take_updates(struct supervisor *supervisor, uint64_t now_ns)
         }
         set_role(supervisor, supervisor->role);
     }
-    return size < 0 && errno == EAGAIN;
+    return size < 0 && (errno == EAGAIN || shortage_back_off("run weir-vrrp", errno));
 }
 
 // The lock waits for the keepalived of a data plane that has just ended.
@@ -266,8 +271,8 @@ static bool open_files(struct supervisor *supervisor)
         return false;
     supervisor->output.fd = ends[0];
     supervisor->output_fd = ends[1];
-    unlink(VRRP_NOTIFY_FILE);
-    if (mkfifo(VRRP_NOTIFY_FILE, FILE_MODE) != 0)
+    if ((unlink(VRRP_NOTIFY_FILE) != 0 && errno != ENOENT) ||
+        mkfifo(VRRP_NOTIFY_FILE, FILE_MODE) != 0)
         return false;
     supervisor->notify.fd = open(VRRP_NOTIFY_FILE, O_RDWR | O_NONBLOCK | O_CLOEXEC);
     return supervisor->notify.fd >= 0;
@@ -289,9 +294,14 @@ _Noreturn void vrrp_supervise(int fd, int directory_fd, const char *program, boo
     dup2(fd, PLANE_FD);
     bool has_directory = fchdir(directory_fd) == 0;
     closefrom(STDERR_FILENO + 1);
-    if (!has_directory || !open_files(&supervisor)) {
-        report("log cannot create its files: %s", strerror(errno));
-        _exit(EXIT_FAILURE);
+    while (!has_directory || !open_files(&supervisor)) {
+        const int error = errno;
+        closefrom(STDERR_FILENO + 1);
+        if (!has_directory || !shortage_report("start weir-vrrp", error) ||
+            poll(&(struct pollfd){.fd = PLANE_FD}, 1, POLL_MS) > 0) {
+            report("log cannot create its files: %s", strerror(error));
+            _exit(EXIT_FAILURE);
+        }
     }
     for (uint64_t now_ns; take_updates(&supervisor, now_ns = clock_monotonic_ns());) {
         if (supervisor.conf[0] && now_ns >= supervisor.deadline_ns)

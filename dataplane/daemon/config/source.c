@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "base/os/file.h"
+#include "base/os/shortage.h"
 #include "dataplane/daemon/config/warnings.h"
 
 #define COMPARISON_S 2
@@ -202,7 +203,7 @@ bool source_compare(const struct daemon *daemon)
         comparison.files.path = daemon->config_path;
         comparison.is_outdated = false;
         comparison.ends_ns = clock_monotonic_ns() + (COMPARISON_S * NANOSECONDS_PER_SECOND);
-        if (pthread_create(&comparison.thread, NULL, hash_files, NULL) == 0)
+        if (thread_start(&comparison.thread, hash_files, NULL))
             comparison.state = COMPARISON_RUNNING;
     }
     return source_is_comparing();

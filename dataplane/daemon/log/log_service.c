@@ -8,6 +8,7 @@
 #include "base/os/clock.h"
 #include "base/os/file.h"
 #include "base/os/monitor_client.h"
+#include "base/os/shortage.h"
 #include "dataplane/daemon/services.h"
 #include "dataplane/log/log_counters.h"
 #include "storage/transfer/transfer.h"
@@ -142,7 +143,8 @@ static enum error release_log(struct daemon *daemon, char *errbuf)
     *handover = (struct daemon_log_handover){
         .phase = LOG_HANDOVER_CLOSING,
         .worker = daemon->log,
-        .socket_fd = fcntl(log_worker_socket(daemon->log), F_DUPFD_CLOEXEC, 0)};
+        .socket_fd = shortage_check("keep the log's socket",
+                                    fcntl(log_worker_socket(daemon->log), F_DUPFD_CLOEXEC, 0))};
     daemon->log = NULL;
     return ERROR_NONE;
 }

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/os/file.h"
 #include "base/os/pattern.h"
+#include "base/os/shortage.h"
 #include "dataplane/daemon/services.h"
 
 #define DIRECTORY_SUFFIX ".state"
@@ -28,8 +29,9 @@ static void move_files(const char *from, const char *to, bool only_roots)
         for (size_t j = 0; j < found.gl_pathc; j++) {
             const char *file = found.gl_pathv[j];
             (void)snprintf(path, sizeof(path), "%s%s", to, file + strlen(from));
-            if (lstat(file, &status) == 0 && S_ISREG(status.st_mode) &&
-                (!only_roots || status.st_uid == 0) && rename(file, path) == 0 && !only_roots)
+            if (shortage_check("move the state", lstat(file, &status)) == 0 &&
+                S_ISREG(status.st_mode) && (!only_roots || status.st_uid == 0) &&
+                shortage_check("move the state", rename(file, path)) == 0 && !only_roots)
                 monitor_give(path, &(struct privilege_user){.uid = 0});
         }
         globfree(&found);
@@ -46,7 +48,8 @@ static void move_state(const char *socket_path, const char *directory, bool inwa
         return;
     (void)snprintf(pinned, sizeof(pinned), "/proc/self/fd/%d", fd);
     (void)snprintf(prefix, sizeof(prefix), "%s" FILE_PREFIX, pinned);
-    if (S_ISDIR(status.st_mode) && chown(pinned, 0, 0) == 0 && chmod(pinned, 0700) == 0)
+    if (S_ISDIR(status.st_mode) && shortage_check("move the state", chown(pinned, 0, 0)) == 0 &&
+        shortage_check("move the state", chmod(pinned, 0700)) == 0)
         move_files(inwards ? socket_path : prefix, inwards ? prefix : socket_path, inwards);
     close(fd);
 }
@@ -80,7 +83,7 @@ enum error state_directory_open(struct daemon *daemon, bool is_successor, char *
         }
         return ERROR_NONE;
     }
-    mkdir(directory, 0700);
+    shortage_check("move the state", mkdir(directory, 0700));
     move_state(socket_path, directory, true);
     if (monitor_give_directory(directory, user))
         return ERROR_NONE;

@@ -3,7 +3,9 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "base/log.h"
 #include "base/os/state_store.h"
 
 bool state_file_load(const char *path, json_t **state)
@@ -12,6 +14,12 @@ bool state_file_load(const char *path, json_t **state)
     char *text = state_store_read(path, STATE_PLAIN, &size);
     if (!text && errno == ENOENT)
         return false;
+    // The file is intact. A process that went on, or that stopped in order, would overwrite it.
+    if (!text && (errno == EMFILE || errno == ENFILE || errno == ENOMEM)) {
+        log_error("cannot start without the stored state", LOG_STRING("path", path),
+                  LOG_STRING("why", strerror(errno)));
+        _exit(EXIT_FAILURE);
+    }
     *state = text ? json_loadb(text, size, 0, NULL) : NULL;
     free(text);
     return true;

@@ -15,6 +15,7 @@
 #include "base/os/clock.h"
 #include "base/os/file.h"
 #include "base/os/monitor_client.h"
+#include "base/os/shortage.h"
 #include "base/stats/stats.h"
 #include "dataplane/daemon/upgrade/retired.h"
 
@@ -33,13 +34,15 @@ struct retired {
 
 static void add_process(struct retired *list, const struct upgrade_old_process *process)
 {
-    int pidfd = pidfd_open(process->pid, 0);
+    int pidfd = shortage_check("track an old process", pidfd_open(process->pid, 0));
     if (pidfd < 0)
         return;
     uint32_t i = list->count++;
     list->processes[i] = *process;
-    list->processes[i].stats_fd = fcntl(process->stats_fd, F_DUPFD_CLOEXEC, 0);
-    list->processes[i].inbox_fd = fcntl(process->inbox_fd, F_DUPFD_CLOEXEC, 0);
+    list->processes[i].stats_fd =
+        shortage_check("track an old process", fcntl(process->stats_fd, F_DUPFD_CLOEXEC, 0));
+    list->processes[i].inbox_fd =
+        shortage_check("track an old process", fcntl(process->inbox_fd, F_DUPFD_CLOEXEC, 0));
     list->exits[i] = (struct pollfd){.fd = pidfd, .events = POLLIN};
     if (process->stats_fd < 0 || stats_reader_open(process->stats_fd, &list->readers[i]))
         list->readers[i] = NULL;

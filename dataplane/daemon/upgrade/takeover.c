@@ -19,6 +19,7 @@
 #include "base/os/file.h"
 #include "base/os/host.h"
 #include "base/os/notify.h"
+#include "base/os/shortage.h"
 #include "base/placement/upgrade.h"
 #include "dataplane/daemon/services.h"
 #include "dataplane/daemon/state/flow_state.h"
@@ -161,7 +162,8 @@ static enum error ask(const struct takeover *takeover, const char *message, char
     char reply[UPGRADE_MESSAGE_SIZE];
     int fd = takeover->state.channel_fd;
     if ((!message || upgrade_send(fd, message)) && await_input(fd, IPC_UPGRADE_MS_MAX) &&
-        recv(fd, reply, sizeof(reply), MSG_DONTWAIT) > 0)
+        shortage_check("receive a message of the upgrade",
+                       (int)recv(fd, reply, sizeof(reply), MSG_DONTWAIT)) > 0)
         return ERROR_NONE;
     if (takeover_is_orphan(takeover))
         return ERROR_NONE;

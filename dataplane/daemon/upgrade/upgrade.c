@@ -16,6 +16,7 @@
 #include "base/os/clock.h"
 #include "base/os/file.h"
 #include "base/os/notify.h"
+#include "base/os/shortage.h"
 #include "base/placement/upgrade.h"
 #include "dataplane/daemon/services.h"
 #include "dataplane/daemon/upgrade/retired.h"
@@ -233,7 +234,8 @@ static void receive_message(struct daemon *daemon, uint64_t now_ns)
 {
     struct daemon_upgrade *upgrade = &daemon->upgrade;
     char message[UPGRADE_MESSAGE_SIZE] = "", why[ERRBUF_SIZE];
-    if (recv(upgrade->channel_fd, message, sizeof(message) - 1, MSG_DONTWAIT) <= 0)
+    const ssize_t size = recv(upgrade->channel_fd, message, sizeof(message) - 1, MSG_DONTWAIT);
+    if (shortage_check("receive a message of the upgrade", (int)size) <= 0)
         return;
     if (strncmp(message, "pid ", 4) == 0) {
         char *version;

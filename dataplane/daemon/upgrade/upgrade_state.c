@@ -10,6 +10,7 @@
 #include "base/bytes/base64.h"
 #include "base/ipc/json_get.h"
 #include "base/memory.h"
+#include "base/os/shortage.h"
 #include "base/os/state_store.h"
 #include "dataplane/daemon/upgrade/upgrade.h"
 #include "dataplane/stream/worker/services.h"
@@ -258,8 +259,9 @@ int upgrade_spawn(const struct launch *launch, const struct upgrade_state *state
         json_object_set_new(object, "ports", encode_ports(state, &passing));
     char *text = json_dumps(object, JSON_COMPACT);
     int error = passing.error;
+    errno = ENOMEM; // for a short write
     if (!error && !(text && pwrite(fd, text, strlen(text), 0) == (ssize_t)strlen(text)))
-        error = ENOMEM;
+        error = errno;
     if (error)
         launcher_pass(0, -1); // empties the list
     else
@@ -353,5 +355,6 @@ void upgrade_state_fini(struct upgrade_state *state)
 
 bool upgrade_send(int channel_fd, const char *message)
 {
-    return send(channel_fd, message, strlen(message), MSG_NOSIGNAL) > 0;
+    return shortage_check("send a message of the upgrade",
+                          (int)send(channel_fd, message, strlen(message), MSG_NOSIGNAL)) > 0;
 }

@@ -27,7 +27,7 @@ void http_cache_note_absence(const char *socket_path)
     if (!removals_path_of(socket_path, path))
         return;
     int inherited = state_store_descriptor(path);
-    if (inherited >= 0 || access(path, F_OK) == 0)
+    if (inherited >= 0 || file_may_exist(path))
         cache_tier_distrust(path);
     fd_close(&inherited);
 }

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/os/monitor_client.h"
+#include "base/os/shortage.h"
 #include "base/os/state_store.h"
 #include "dataplane/stream/http3/http3_priv.h"
 
@@ -123,6 +124,8 @@ enum forward_result node_forward(const struct http3_node *node, const uint8_t *c
 
 static void inbox_readable(struct ring_operation *operation, int32_t result, uint32_t flags)
 {
+    if (result < 0)
+        shortage_back_off("wait for events", -result);
     struct http3_worker *worker = CONTAINER_OF(operation, struct http3_worker, inbox_readable);
     for (uint32_t i = 0; i < INBOX_BURST; i++) {
         struct datagram_path path;

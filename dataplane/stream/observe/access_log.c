@@ -24,6 +24,7 @@
 #include "base/os/monitor_client.h"
 #include "base/os/pages.h"
 #include "base/os/scheduling.h"
+#include "base/os/shortage.h"
 #include "base/os/write_error.h"
 #include "dataplane/stream/observe/access_topic.h"
 
@@ -516,7 +517,7 @@ enum error access_log_create(uint32_t workers, struct worker_counts *counts,
         made->queues[made->queue_count] = memory;
         made->queues[made->queue_count++]->log = made;
     }
-    if (!error && pthread_create(&made->thread, NULL, run, made) != 0)
+    if (!error && !thread_start(&made->thread, run, made))
         error = ERROR_SYSTEM;
     if (error) {
         free_log(made);

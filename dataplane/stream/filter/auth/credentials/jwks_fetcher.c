@@ -11,6 +11,7 @@
 #include "base/os/clock.h"
 #include "base/os/monitor_client.h"
 #include "base/os/scheduling.h"
+#include "base/os/shortage.h"
 #include "dataplane/stream/filter/auth/credentials/jwks_source_priv.h"
 
 #define TIMEOUT_MS         10000L
@@ -328,7 +329,7 @@ enum error jwks_fetcher_prepare(struct jwks_fetcher **fetcher, const struct conf
     created->socket_path = socket_path;
     pthread_mutex_init(&created->lock, NULL);
     created->multi = curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK ? curl_multi_init() : NULL;
-    if (!created->multi || pthread_create(&created->thread, NULL, run, created) != 0) {
+    if (!created->multi || !thread_start(&created->thread, run, created)) {
         curl_multi_cleanup(created->multi);
         free(created);
         return ERROR_SYSTEM;
