@@ -1,3 +1,4 @@
+controlplane_deps = [acme_dep, rights_dep, api_dep, cluster_dep, coordination_dep, commit_dep, file_store_dep, cluster_ban_dep, drain_dep, purge_dep, discovery_dep, health_dep, metrics_dep, web_dep, ring_dep, monitor_dep, version_dep, jemalloc_dep]
 weir_controlplane = executable('weir-controlplane',
   'main.c',
   'privileges.c',
@@ -44,5 +45,5 @@ weir_controlplane = executable('weir-controlplane',
   'sync/sync.c',
   c_args: ['-DWEIR_VERSION="@0@"'.format(meson.project_version())],
   include_directories: root,
-  dependencies: [acme_dep, rights_dep, api_dep, cluster_dep, coordination_dep, commit_dep, file_store_dep, cluster_ban_dep, drain_dep, purge_dep, discovery_dep, health_dep, metrics_dep, web_dep, ring_dep, monitor_dep, version_dep, jemalloc_dep],
+  dependencies: controlplane_deps,
   install: true)

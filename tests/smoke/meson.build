@@ -9,6 +9,7 @@ patience = 3
 # `make test` runs these. What guards security or stored data belongs here, even if it is slow.
 gate = {
   'change/busy_node': [150, 'dataplane/daemon/upgrade dataplane/daemon/state dataplane/daemon/services.c dataplane/stream/worker'],
+  'faults/fault_sweep': [60, 'base/os base/ring base/transport base/ipc tests/smoke/inject_faults.c'],
   'reload/keys': [40, 'base/config dataplane/daemon/config dataplane/stream/worker'],
   'control/incidents': [130, 'configs/observability dataplane/stream/observe dataplane/stream/upstream dataplane/daemon/control dataplane/packet/port'],
   'control/cluster_setup': [130, 'controlplane/cli/commands/cluster controlplane/daemon/offline'],
@@ -135,6 +136,7 @@ gate = {
 long = {
   'stream/upgrade_stall_long': [70, 'dataplane/daemon/upgrade dataplane/daemon/log dataplane/cache'],
   'change/busy_node_long': [1500, 'dataplane/daemon/upgrade dataplane/daemon/state dataplane/stream/worker'],
+  'faults/fault_sweep_long': [900, 'base/os base/ring base/transport base/ipc tests/smoke/inject_faults.c'],
   'reload/keys_long': [1200, 'base/config dataplane/daemon/config dataplane/stream/worker'],
   'stream/deadlines': [110, 'dataplane/daemon'],
   'project/first_run': [270, 'tools/demo configs/starter.yaml Makefile'],
@@ -204,6 +206,22 @@ if valgrind_dep.found() and get_option('cpu') == 'x86-64-v3' and not sanitized
       '-Wl,--wrap=vgModuleLocal_get_linux_syscall_entry'], pie: false)
 endif
 
+# Copies of the daemons, from the same objects, whose calls the fault sweep can fail.
+wraps = ['-Wl,--wrap=log_write']
+foreach line : fs.read('inject_faults.c').split('\n')
+  if line.startswith('WRAP')
+    wraps += '-Wl,--wrap=' + line.split('(')[1].split(',')[0]
+  endif
+endforeach
+faulty_daemons = []
+foreach name, row : {
+  'dataplane': [weir_dataplane, [daemon_requests_dep, version_dep, jemalloc_dep]],
+  'controlplane': [weir_controlplane, controlplane_deps],
+}
+  faulty_daemons += executable('faulty-' + name, 'inject_faults.c', include_directories: root,
+    objects: row[0].extract_all_objects(recursive: false), dependencies: row[1], link_args: wraps)
+endforeach
+
 # meson rebuilds only what a test depends on. Every test depends on the daemons and on weirctl.
 programs = [weir_dataplane, weir_controlplane, weirctl]
 other_programs = {
@@ -211,6 +229,8 @@ other_programs = {
   'end_to_end': pktgen,
   'exercises': [pktgen, macro_programs],
   'incidents': shift_clock,
+  'fault_sweep': faulty_daemons,
+  'fault_sweep_long': faulty_daemons,
   'hosts': weir_member,
   'large_responses': count_copies,
   'log_copies': count_copies,

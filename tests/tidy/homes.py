@@ -14,7 +14,7 @@ QUIC = ("dataplane/stream/http3", "bench/macro", "tests/stream", "tests/fuzz")
 # (library, pattern of its headers, pattern of its identifiers or None, homes)
 LIBRARIES = (
     ("DPDK", r"rte_", r"\b(?:rte|RTE)_\w+", PACKET),
-    ("liburing", r"liburing", r"\bio_uring_\w+", ("base",)),
+    ("liburing", r"liburing", r"\bio_uring_\w+", ("base", "tests/smoke")),
     ("libseccomp", r"seccomp\.h", r"\bseccomp_\w+", ("base/monitor",)),
     ("ISA-L", r"isa-l", r"\b(?:isal|crc32)_\w+", ("base", "dataplane/stream/compress")),
     ("Nettle", r"nettle/", r"\baes128_\w+", ("base",)),
