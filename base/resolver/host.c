@@ -243,10 +243,18 @@ bool resolver_host_awaits_reply(const struct resolver_watch *watch)
     return watch->families[0].query || watch->families[1].query;
 }
 
+static bool is_in_pool(const struct resolver_watch *watch)
+{
+    return watch->delay_ns || watch->service;
+}
+
 uint32_t resolver_host_count(const struct resolver_watch *watch)
 {
-    return watch->is_absent ? 0
-                            : watch->families[0].addresses.live + watch->families[1].addresses.live;
+    const struct record_set *v4 = &watch->families[0].addresses;
+    const struct record_set *v6 = &watch->families[1].addresses;
+    if (watch->is_absent)
+        return 0;
+    return is_in_pool(watch) ? v4->live + v6->live : v4->listed + v6->listed;
 }
 
 void resolver_host_publish(struct resolver_watch *watch)
@@ -257,12 +265,14 @@ void resolver_host_publish(struct resolver_watch *watch)
         const struct resolver_family *family = &watch->families[i];
         result->failed &= !family->current;
         result->sampled |= family->addresses.sampled;
+        result->learning |=
+            family->current && !watch->is_local && record_set_is_learning(&family->addresses);
         if (family->error && !result->error[0])
             snprintf(result->error, sizeof(result->error), "%s query failed: %s",
                      i == 0 ? "A" : "AAAA", family->error);
         for (uint32_t j = 0; j < family->addresses.count && result->count < count; j++) {
             const struct record_set_entry *entry = &family->addresses.entries[j];
-            if (!entry->gone)
+            if (is_in_pool(watch) ? !entry->gone : entry->misses == 0)
                 watch->records[result->count++] = (struct resolver_record){
                     .address = entry->record.address, .unlisted_ns = entry->unlisted_ns};
         }

@@ -12,6 +12,8 @@
 #define MISSES_UNSETTLED 8u // while the answers keep changing, but no record has returned
 #define MISSES_MAX       128u
 #define UNLISTED_MAX_NS  (900ULL * NANOSECONDS_PER_SECOND)
+#define POOL_EXTRA_NS    (30ULL * NANOSECONDS_PER_SECOND)
+#define PAUSE_MAX_NS     (5ULL * NANOSECONDS_PER_SECOND) // an outage of DNS ages no record further
 #define CHANCE_MAX       1e-4 // that random samples lack an existing record for long enough
 #define SWAPS_MIN        3u   // of records that were gone; fewer are a failover and its reversal
 #define SWAP_MEMORY      16u  // answers
@@ -36,9 +38,17 @@ void record_set_clear(struct record_set *set)
     *set = (struct record_set){.entries = NULL};
 }
 
+// A failover through caches that disagree looks like a rotation of single records. A pool must
+// follow the failover, whereas an open connection can wait.
+static bool may_be_sample(const struct record_set *set, uint32_t count)
+{
+    return count > 1 || set->delay_ns == 0;
+}
+
 uint32_t record_set_misses_needed(const struct record_set *set)
 {
-    if (set->live == set->listed || (!set->sampled && set->agreeing >= MISSES_MIN))
+    if (set->live == set->listed || !may_be_sample(set, set->listed) ||
+        (!set->sampled && set->agreeing >= MISSES_MIN))
         return MISSES_MIN;
     // A strict rotation has much shorter gaps than random samples.
     uint32_t max = set->sampled ? MIN((4 * set->longest_gap) + 2, MISSES_MAX) : MISSES_UNSETTLED;
@@ -46,6 +56,18 @@ uint32_t record_set_misses_needed(const struct record_set *set)
     for (double chance = 1; misses < MISSES_MIN || (chance > CHANCE_MAX && misses < max); misses++)
         chance *= (double)(set->live - set->listed) / set->live;
     return misses;
+}
+
+static bool is_missing(const struct record_set *set, uint32_t misses, uint32_t needed,
+                       uint64_t unlisted_age_ns)
+{
+    return misses >= needed ||
+           (set->delay_ns && set->age_ns - unlisted_age_ns >= set->delay_ns + POOL_EXTRA_NS);
+}
+
+bool record_set_is_learning(const struct record_set *set)
+{
+    return set->listed > 0 && !is_missing(set, set->answers, record_set_misses_needed(set), 0);
 }
 
 // How an answer differs from the previous one.
@@ -81,11 +103,12 @@ static bool may_be_cached(const struct record_set *set, uint32_t ttl_s, uint64_t
 static void detect_samples(struct record_set *set, struct difference difference, uint32_t count)
 {
     set->agreeing = difference.changed ? 1 : set->agreeing + 1;
-    if (difference.gap > 0 && count == set->listed) {
+    bool possible = may_be_sample(set, count);
+    if (possible && difference.gap > 0 && count == set->listed) {
         set->answers_since_swap = 0;
         set->longest_gap = MAX(difference.gap, set->longest_gap);
         set->sampled |= ++set->swaps >= SWAPS_MIN || difference.live_returned;
-    } else if (++set->answers_since_swap >= SWAP_MEMORY) {
+    } else if (!possible || ++set->answers_since_swap >= SWAP_MEMORY) {
         set->swaps = set->longest_gap = 0;
         set->sampled = false;
     }
@@ -117,7 +140,10 @@ static bool join(struct record_set *next, const struct record_set *set,
             continue;
         }
         struct record_set_entry entry = set->entries[i++];
-        entry.unlisted_ns = entry.misses > 0 ? entry.unlisted_ns : now_ns;
+        if (entry.misses == 0) {
+            entry.unlisted_ns = now_ns;
+            entry.unlisted_age_ns = next->age_ns;
+        }
         entry.misses += misses;
         if (entry.gone ? entry.misses <= MISSES_MAX && gone++ < RESOLVER_RECORDS_MAX
                        : next->listed + unlisted++ < RESOLVER_RECORDS_MAX)
@@ -131,9 +157,11 @@ static void expire(struct record_set *set, uint64_t now_ns)
     uint32_t needed = record_set_misses_needed(set);
     for (uint32_t i = 0; i < set->count; i++) {
         struct record_set_entry *entry = &set->entries[i];
-        if (entry->gone || entry->misses < MISSES_MIN)
+        if (entry->gone || entry->misses == 0)
             continue;
-        entry->gone = entry->misses >= needed || now_ns - entry->unlisted_ns >= UNLISTED_MAX_NS;
+        entry->gone =
+            is_missing(set, entry->misses, needed, entry->unlisted_age_ns) ||
+            (entry->misses >= MISSES_MIN && now_ns - entry->unlisted_ns >= UNLISTED_MAX_NS);
         set->live -= entry->gone;
     }
 }
@@ -144,7 +172,11 @@ bool record_set_update(struct record_set *set, const struct dns_record *records,
     const struct difference difference = compare_answer(set, records, count);
     bool same_sample = set->sampled && !difference.changed && may_be_cached(set, ttl_s, now_ns);
     struct record_set next = *set;
+    if (set->answers > 0)
+        next.age_ns += MIN(now_ns - set->updated_ns, PAUSE_MAX_NS);
+    next.updated_ns = now_ns;
     if (!same_sample) {
+        next.answers++;
         detect_samples(&next, difference, count);
         next.answered_ns = now_ns;
         next.ttl_s = ttl_s;

@@ -2,7 +2,8 @@
 // sample. A record counts from the first answer that lists it, until several in a row lack it.
 //
 // Whether a source sends samples is a guess. A source that is wrongly taken to send them keeps a
-// removed record longer. In the opposite case, a record is missing until it is listed again.
+// removed record longer: in a pool, at most 30 s beyond its delay. In the opposite case, a record
+// is missing until it is listed again.
 //
 // Pure: the caller supplies the time.
 #pragma once
@@ -21,9 +22,10 @@ struct dns_record {
 
 struct record_set_entry {
     struct dns_record record;
-    uint64_t unlisted_ns; // time of the first of `misses`, or 0
-    uint32_t misses;      // answers in a row that lack the record
-    bool gone;            // the entry only serves to notice the record's return
+    uint64_t unlisted_ns;     // time of the first of `misses`, or 0
+    uint64_t unlisted_age_ns; // the set's `age_ns` at that time
+    uint32_t misses;          // answers in a row that lack the record
+    bool gone;                // the entry only serves to notice the record's return
 };
 
 // All zeros is an empty set.
@@ -33,6 +35,10 @@ struct record_set {
     uint32_t live;     // entries that are not gone
     uint32_t listed;   // entries in the last answer
     uint32_t agreeing; // equal answers in a row
+    uint32_t answers;  // without repeats of a cached sample
+    uint64_t delay_ns; // set by the caller: the removal delay of a pool; otherwise 0
+    uint64_t age_ns;   // time since the first answer, without long pauses between answers
+    uint64_t updated_ns;
     uint64_t answered_ns;
     uint32_t ttl_s;
     // In a swap, an answer of unchanged size lists an earlier record again.
@@ -53,3 +59,6 @@ bool record_set_update(struct record_set *set, const struct dns_record *records,
 
 // Returns the number of answers in a row that must lack a record.
 uint32_t record_set_misses_needed(const struct record_set *set);
+
+// Returns true while the answers are too few to rule out a record that none of them has listed.
+bool record_set_is_learning(const struct record_set *set);

@@ -218,6 +218,11 @@ void resolver_want_all(struct resolver_watch *watch, uint64_t delay_ns)
     watch->delay_ns = delay_ns;
 }
 
+void resolver_skip_confirmation(struct resolver_watch *watch)
+{
+    watch->skips_confirmation = true;
+}
+
 void resolver_refresh_within(struct resolver_watch *watch, uint32_t ttl_s)
 {
     uint64_t seconds = ttl_s < TTL_MIN_S ? TTL_MIN_S : min_u64(ttl_s, TTL_MAX_S);
@@ -229,17 +234,17 @@ const char *resolver_add_answer(struct resolver_watch *watch, struct record_set 
                                 const struct dns_reply *reply)
 {
     uint64_t now_ns = watch->resolver->now_ns;
+    set->delay_ns = (watch->service ? watch->service : watch)->delay_ns;
     if (!record_set_update(set, reply->records, reply->count, reply->ttl_s, now_ns))
         return error_text(ERROR_NO_MEMORY);
     if (reply->count > 0)
         resolver_refresh_within(watch, reply->ttl_s);
-    // Only a second answer can show that a pool's first one was a sample.
-    bool in_doubt =
-        set->live > set->listed || (watch->delay_ns && set->listed && set->agreeing < 2);
+    bool in_doubt = set->live > set->listed || (watch->delay_ns && record_set_is_learning(set));
     bool cached = set->answered_ns != now_ns && reply->ttl_s < set->ttl_s;
-    if (in_doubt && !cached) {
-        uint64_t wait_ns =
-            watch->delay_ns ? watch->delay_ns / record_set_misses_needed(set) : CONFIRM_MAX_NS;
+    if (in_doubt && !watch->skips_confirmation && (!cached || set->delay_ns)) {
+        uint64_t wait_ns = watch->delay_ns && !cached
+                               ? watch->delay_ns / record_set_misses_needed(set)
+                               : CONFIRM_MAX_NS;
         wait_ns = wait_ns < CONFIRM_MIN_NS ? CONFIRM_MIN_NS : min_u64(wait_ns, CONFIRM_MAX_NS);
         watch->due_ns = min_u64(watch->due_ns, watch->began_ns + wait_ns);
     }

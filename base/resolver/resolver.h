@@ -4,7 +4,8 @@
 //  - A name is resolved again when the shortest TTL in its CNAME chain expires.
 //  - Each query (A, AAAA, SRV, and each SRV target) succeeds or fails on its own. A failed query
 //    keeps its previous records and does not delay the others.
-//  - One answer may be only a sample, so a record stays until several answers lack it.
+//  - One answer may be only a sample, so a pool's record stays until several answers lack it. Any
+//    other host has the addresses of its latest answer.
 //  - /etc/hosts takes precedence over DNS. Changes to it and to /etc/resolv.conf apply within a
 //    second.
 //
@@ -44,6 +45,7 @@ struct resolver_result {
     uint32_t count;
     bool failed;                     // no record is current: `records` is empty or all stale
     bool sampled;                    // each answer seems to have only some of the records
+    bool learning;                   // a record that no answer has listed yet may still exist
     char error[RESOLVER_ERROR_SIZE]; // why some or all records are missing or stale; else empty
 };
 
@@ -70,6 +72,9 @@ void resolver_unwatch(struct resolver_watch *watch);
 // For a name that lists a whole pool. Its queries prefer TCP, and are repeated often enough to
 // confirm within `delay_ns` that a record has left.
 void resolver_want_all(struct resolver_watch *watch, uint64_t delay_ns);
+// For a caller that does not use resolver_has_moved(). No early query confirms a change, so each
+// answer holds for its TTL.
+void resolver_skip_confirmation(struct resolver_watch *watch);
 
 const struct resolver_result *resolver_result(const struct resolver_watch *watch);
 // Returns true if the name resolves, but no longer to `address`. A long-lived connection to that

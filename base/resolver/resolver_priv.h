@@ -45,7 +45,8 @@ struct resolver_watch {
     struct resolver_watch *next;
     struct resolver_watch *service; // that has this host as a target, or NULL
     enum resolver_kind kind;
-    bool released;     // freed in the next pass
+    bool released; // freed in the next pass
+    bool skips_confirmation;
     bool dirty;        // a reply is not in `result` yet
     uint64_t dirty_ns; // since when
     uint64_t began_ns; // start of the latest refresh

@@ -172,6 +172,7 @@ void resolver_service_publish(struct resolver_watch *watch)
         add_target(watch, &watch->targets[i], rank);
     }
     result->sampled = watch->srv_records.sampled;
+    result->learning = record_set_is_learning(&watch->srv_records);
     result->failed |= watch->error != NULL;
     if (watch->error)
         snprintf(result->error, sizeof(result->error), "SRV query failed: %s", watch->error);

@@ -75,6 +75,7 @@ static void apply_list(struct source *source, struct source_list *list)
     bool failed = source->merge.stale && source->heard, alarmed = source->merge.alarmed;
     bool incomplete = source->why[0] != '\0' && !failed;
     source->heard = true;
+    source->merge.learning = source->watch && resolver_result(source->watch)->learning;
     if (merge_hear(&source->merge, list->found, list->count, source->discovery->now_ns))
         tell_change(source);
     source_note_doubts(source);
@@ -187,9 +188,7 @@ void discovery_remember(struct discovery *discovery, const struct config *runs)
             continue;
         uint32_t count;
         struct config_found *found = config_found_in(runs, source->of, &count);
-        if (count > 0)
-            merge_hear(&source->merge, found, count, discovery->now_ns);
-        merge_fail(&source->merge); // until it answers
+        merge_remember(&source->merge, found, count, discovery->now_ns);
         free(found);
     }
 }

@@ -98,10 +98,12 @@ static bool join(struct merge *merge, const struct merge *before, const struct c
             changed |= order > 0 || !same_shares(&before->found[i], &answer[j]);
             times.gone_ns = UINT64_MAX;
             times.unlisted_ns = 0;
+            times.remembered = false;
             add(merge, &answer[j], times);
         } else if (merge->count + (count - j) < MERGE_MEMBERS_MAX) {
-            if (times.gone_ns == UINT64_MAX)
-                times.gone_ns = times.unlisted_ns ? times.unlisted_ns : now_ns;
+            if (times.gone_ns == UINT64_MAX && times.unlisted_ns == 0)
+                times.unlisted_ns = now_ns;
+            times.gone_ns = times.remembered && merge->learning ? UINT64_MAX : times.unlisted_ns;
             add(merge, &before->found[i], times);
         } else {
             changed = true; // no room to hold it
@@ -137,6 +139,15 @@ bool merge_hear(struct merge *merge, struct config_found *answer, uint32_t count
 void merge_fail(struct merge *merge)
 {
     merge->stale = true;
+}
+
+void merge_remember(struct merge *merge, struct config_found *members, uint32_t count,
+                    uint64_t now_ns)
+{
+    merge_hear(merge, members, count, now_ns);
+    for (uint32_t i = 0; i < merge->count; i++)
+        merge->times[i].remembered = true;
+    merge_fail(merge);
 }
 
 void merge_doubt(struct merge *merge, const struct config_found *member, uint64_t unlisted_ns)

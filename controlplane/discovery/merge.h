@@ -19,6 +19,7 @@ struct merge_times {
     uint64_t since_ns;    // it is a member
     uint64_t gone_ns;     // it is missing; UINT64_MAX: it is not
     uint64_t unlisted_ns; // see merge_doubt(); 0: no doubt
+    bool remembered;      // from before a restart; no answer has listed it since
 };
 
 struct merge {
@@ -30,6 +31,7 @@ struct merge {
     uint32_t missing; // of them
     bool stale;       // the source fails
     bool alarmed;
+    bool learning; // set by the caller: the next answer may lack remembered members that exist
 };
 
 // Of a merge that is all zeros, or at any time later.
@@ -40,6 +42,9 @@ void merge_fini(struct merge *merge);
 // empty one is a failure; ERROR_NO_MEMORY is one, too.
 bool merge_hear(struct merge *merge, struct config_found *answer, uint32_t count, uint64_t now_ns);
 void merge_fail(struct merge *merge);
+// Fills an empty merge with the members from before a restart. It is stale until the first answer.
+void merge_remember(struct merge *merge, struct config_found *members, uint32_t count,
+                    uint64_t now_ns);
 // Notes that a member of the last list may have left at `unlisted_ns`. If the next list lacks it,
 // its delay counts from that time.
 void merge_doubt(struct merge *merge, const struct config_found *member, uint64_t unlisted_ns);

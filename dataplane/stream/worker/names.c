@@ -111,6 +111,7 @@ static enum error want(struct names *names, const char *name)
         registry_release(names->slots, slot);
         return ERROR_NO_MEMORY;
     }
+    resolver_skip_confirmation(host->watch);
     host->wanted = true;
     return ERROR_NONE;
 }

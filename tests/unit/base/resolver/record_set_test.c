@@ -97,9 +97,60 @@ static void random_samples_lose_only_the_record_that_left(void **state)
     record_set_clear(&set);
 }
 
+static void a_pool_takes_no_single_record_for_a_sample(void **state)
+{
+    static const char *const rows[] = {"a b a b a b b b", "a b b b a a a b b b a a a b b b"};
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        struct record_set set = {.delay_ns = NANOSECONDS_PER_SECOND};
+        replay(&set, rows[i]);
+        assert_string_equal(live(&set), "b");
+        assert_false(set.sampled);
+        record_set_clear(&set);
+    }
+}
+
+static void samples_add_at_most_30_seconds_to_the_delay(void **state)
+{
+    struct record_set set = {.delay_ns = 2ULL * NANOSECONDS_PER_SECOND};
+    replay(&set, "ab cd ab cd");
+    for (uint32_t seconds = 1; seconds <= 32; seconds++) {
+        assert_string_equal(live(&set), "abcd");
+        answer(&set, "cd", 2, 60 - seconds);
+    }
+    assert_string_equal(live(&set), "cd");
+    record_set_clear(&set);
+}
+
+static void an_outage_does_not_use_up_the_delay(void **state)
+{
+    struct record_set set = {.delay_ns = NANOSECONDS_PER_SECOND};
+    replay(&set, "ab cd ab cd");
+    now_ns += 600ULL * NANOSECONDS_PER_SECOND;
+    replay(&set, "cd");
+    assert_string_equal(live(&set), "abcd");
+    record_set_clear(&set);
+}
+
+static void an_unseen_record_needs_as_many_answers_as_a_seen_one(void **state)
+{
+    static const char *const rows[] = {"ab ab", "ab cd ab cd ab"};
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        struct record_set set = {.delay_ns = NANOSECONDS_PER_SECOND};
+        replay(&set, rows[i]);
+        assert_true(record_set_is_learning(&set));
+        replay(&set, "ab");
+        assert_false(record_set_is_learning(&set));
+        record_set_clear(&set);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_pool_takes_no_single_record_for_a_sample),
+        cmocka_unit_test(samples_add_at_most_30_seconds_to_the_delay),
+        cmocka_unit_test(an_outage_does_not_use_up_the_delay),
+        cmocka_unit_test(an_unseen_record_needs_as_many_answers_as_a_seen_one),
         cmocka_unit_test(a_record_leaves_when_several_answers_lack_it),
         cmocka_unit_test(a_cached_sample_counts_once),
         cmocka_unit_test(random_samples_lose_only_the_record_that_left),

@@ -522,8 +522,20 @@ static void a_connection_moves_only_after_several_answers(void **state)
     ZONE(ROW("app.test", A, 5, "192.0.2.2"));
     expect(watch, 2, "192.0.2.2", "");
     assert_false(resolver_has_moved(watch, &address));
-    run_for(11);
+    run_for(13);
     assert_true(resolver_has_moved(watch, &address));
+}
+
+static void a_host_has_its_latest_answer_until_the_ttl_expires(void **state)
+{
+    ZONE(ROW("app.test", A, 60, "192.0.2.1"));
+    struct resolver_watch *watch = resolver_watch(resolver, RESOLVER_HOST, "app.test");
+    resolver_skip_confirmation(watch);
+    expect(watch, 0, "192.0.2.1", "");
+    ZONE(ROW("app.test", A, 60, "192.0.2.2"));
+    expect(watch, 60, "192.0.2.2", "");
+    run_for(3);
+    assert_int_equal(a_query_count, 2);
 }
 
 static bool cover(const char *path)
@@ -580,6 +592,7 @@ int main(void)
         TEST(an_srv_target_is_absolute),
         TEST(a_name_gets_the_longest_answer_that_passes),
         TEST(a_large_service_uses_the_additional_section_or_else_queries),
+        TEST(a_host_has_its_latest_answer_until_the_ttl_expires),
         TEST(a_connection_moves_only_after_several_answers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -252,9 +252,27 @@ static void the_delay_counts_from_the_first_doubt(void **state)
     merge_fini(&merge);
 }
 
+static void remembered_members_stay_while_the_source_is_learning(void **state)
+{
+    struct merge merge = {.learning = true};
+    struct config_found known[] = {machine('a'), machine('b'), machine('c')};
+    merge_set_limits(&merge, HOLD, 100);
+    merge_remember(&merge, known, 3, 1);
+    hear(&merge, "ab", 2);
+    hear(&merge, "a", 3);
+    merge_turn(&merge, 3 + HOLD);
+    assert_string_equal(members(&merge), "ac");
+    merge.learning = false;
+    hear(&merge, "a", 4 + HOLD);
+    merge_turn(&merge, 4 + HOLD);
+    assert_string_equal(members(&merge), "a");
+    merge_fini(&merge);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(remembered_members_stay_while_the_source_is_learning),
         cmocka_unit_test(the_delay_counts_from_the_first_doubt),
         cmocka_unit_test(members_follow_their_source),
         cmocka_unit_test(changes_are_told_once),
