@@ -124,7 +124,7 @@ static void readable(struct ring_operation *operation, int32_t result, uint32_t 
         return;
     }
     int count = recvmmsg(socket->fd, batch->received, RECEIVE_COUNT, MSG_DONTWAIT, NULL);
-    if (count < 0)
+    if (result < 0 || count < 0)
         shortage_back_off("receive datagrams", result < 0 ? -result : errno);
     for (int i = 0; i < count; i++) {
         dispatch_message(endpoint, &batch->received[i].msg_hdr, batch->received[i].msg_len);
