@@ -40,6 +40,8 @@ static void inherit(uint32_t old_workers, uint32_t new_workers, uint32_t share)
     assert_int_equal(listen_sockets_listen(old, why), ERROR_NONE);
     struct streams_handover handover;
     listen_sockets_export(old, &handover);
+    for (uint32_t i = 0; i < handover.socket_count; i++) // as the next process inherits them
+        handover.sockets[i] = dup(handover.sockets[i]);
     assert_int_equal(listen_sockets_bind(&config, new_workers, NULL, &handover, &new, why),
                      ERROR_NONE);
     const struct transport_address to =
