@@ -326,9 +326,13 @@ static void *run(void *argument)
         }
         save_memory(tier);
         cache_thread_detach(tier->thread);
-        // A disk that hangs may still use the buffers, so they are never freed.
-        if (tier->is_released ? !cache_disk_is_stopped(tier->disk) : !stop_disk(tier))
+        // A disk that hangs may still use the buffers, so they are never freed. They stay
+        // reachable, or LeakSanitizer would report them.
+        if (tier->is_released ? !cache_disk_is_stopped(tier->disk) : !stop_disk(tier)) {
+            static struct cache_disk *_Atomic abandoned __attribute__((used));
+            atomic_store(&abandoned, tier->disk);
             return NULL;
+        }
     }
     cache_disk_close(tier->disk);
     device_close(tier->device);
