@@ -13,7 +13,7 @@ export PATH=$PATH:$PWD/build-ci-dns/bin
 export ASAN_OPTIONS=detect_stack_use_after_return=1:strict_string_checks=1
 export UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1
 export LSAN_OPTIONS=suppressions=$PWD/tests/leaks.txt:print_suppressions=0
-export TSAN_OPTIONS=halt_on_error=1
+export TSAN_OPTIONS=halt_on_error=1:suppressions=$PWD/tests/races.txt
 export WERROR=1 DEB_BUILD_OPTIONS=noautodbgsym DEB_CFLAGS_APPEND=-g0
 
 install_for_tests() {

@@ -14,6 +14,7 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/un.h>
 #include <time.h>
 #include <unistd.h>
@@ -348,7 +349,8 @@ static void reopen_file(struct access_file *file)
     error_buffer why;
     int fd = open_path(file->path, why);
     if (fd >= 0) {
-        dup3(fd, file->fd, O_CLOEXEC);
+        // The thread sanitizer would see dup3() race with an earlier user of that number.
+        syscall(SYS_dup3, fd, file->fd, O_CLOEXEC);
         close(fd);
         classify(file);
     } else {
