@@ -10,8 +10,8 @@
 
 #include "base/config/config.h"
 #include "base/os/clock.h"
-#include "base/transport/tls.h"
-#include "base/transport/tls_worker.h"
+#include "base/transport/tls/tls.h"
+#include "base/transport/tls/tls_worker.h"
 #include "bench/cache_client.h"
 #include "dataplane/stream/observe/access_log.h"
 

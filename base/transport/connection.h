@@ -14,8 +14,8 @@
 #include <sys/uio.h>
 
 #include "base/containers/timer.h"
-#include "base/transport/buffer.h"
 #include "base/transport/fault.h"
+#include "base/transport/memory/buffer.h"
 #include "base/wire/ip.h"
 
 struct connection;

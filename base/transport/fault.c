@@ -4,8 +4,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/transport/socket_priv.h"
-#include "base/transport/tls_connection_priv.h"
+#include "base/transport/socket/socket_priv.h"
+#include "base/transport/tls/tls_connection_priv.h"
 
 enum connection_fault connection_fault_of(int error)
 {

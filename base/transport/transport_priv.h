@@ -3,10 +3,10 @@
 
 #include "base/containers/pool.h"
 #include "base/os/clock.h"
-#include "base/transport/descriptor_queue.h"
-#include "base/transport/handshake_queue.h"
-#include "base/transport/splice.h"
+#include "base/transport/accept/descriptor_queue.h"
+#include "base/transport/socket/splice.h"
 #include "base/transport/task.h"
+#include "base/transport/tls/handshake_queue.h"
 #include "base/transport/transport.h"
 
 // How long a peer may take for what was given to a connection before it was closed.

@@ -7,7 +7,7 @@
 
 #include "base/bytes/span_text.h"
 #include "base/os/monitor_client.h"
-#include "base/transport/server_socket.h"
+#include "base/transport/accept/server_socket.h"
 #include "base/wire/ip.h"
 #include "controlplane/api/api.h"
 

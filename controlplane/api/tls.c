@@ -10,7 +10,7 @@
 #include "base/os/clock.h"
 #include "base/os/file.h"
 #include "base/os/monitor_client.h"
-#include "base/transport/tls_chain.h"
+#include "base/transport/tls/tls_chain.h"
 #include "controlplane/api/api.h"
 
 #define FILES       3

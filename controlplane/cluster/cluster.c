@@ -15,7 +15,7 @@
 #include "base/os/monitor_client.h"
 #include "base/os/reclaim.h"
 #include "base/os/shortage.h"
-#include "base/transport/server_socket.h"
+#include "base/transport/accept/server_socket.h"
 #include "controlplane/cluster/cluster_priv.h"
 #include "controlplane/cluster/identity.h"
 #include "controlplane/cluster/message.h"

@@ -9,7 +9,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/os/clock.h"
-#include "base/transport/tls.h"
+#include "base/transport/tls/tls.h"
 #include "controlplane/cluster/identity.h"
 #include "controlplane/cluster/inbox.h"
 

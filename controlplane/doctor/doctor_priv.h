@@ -7,7 +7,7 @@
 #include "base/config/model/packet_memory.h"
 #include "base/config/model/stream_cores.h"
 #include "base/os/host.h"
-#include "base/transport/tls.h"
+#include "base/transport/tls/tls.h"
 #include "controlplane/doctor/doctor.h"
 
 #define DATAPLANE_COMM "weir-dataplane"

@@ -6,7 +6,7 @@
 
 #include "base/config/model/listeners.h"
 #include "base/os/interface.h"
-#include "base/transport/server_socket.h"
+#include "base/transport/accept/server_socket.h"
 #include "controlplane/doctor/doctor_priv.h"
 
 #define STATE_LISTEN "0A"

@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "base/config/model/model_common.h"
 #include "base/os/privilege.h"
-#include "base/transport/tls.h"
+#include "base/transport/tls/tls.h"
 #include "controlplane/import/import_priv.h"
 
 static json_t *put(json_t *map, const char *key, json_t *value)

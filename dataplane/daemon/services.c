@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "base/os/notify.h"
 #include "base/os/state_store.h"
-#include "base/transport/tls_worker.h"
+#include "base/transport/tls/tls_worker.h"
 #include "dataplane/cache/tier.h"
 #include "dataplane/daemon/config/files.h"
 #include "dataplane/daemon/network/arp.h"

@@ -17,7 +17,7 @@
 #include "base/os/reclaim.h"
 #include "base/os/shortage.h"
 #include "base/os/write_error.h"
-#include "base/transport/server_socket.h"
+#include "base/transport/accept/server_socket.h"
 
 #define BACKLOG 4096 // net.core.somaxconn has the last word
 

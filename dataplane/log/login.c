@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "base/stats/stats.h"
-#include "base/transport/tls.h"
+#include "base/transport/tls/tls.h"
 #include "dataplane/log/sasl.h"
 
 #define LOGIN_NS              (10ull * NANOSECONDS_PER_SECOND)

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/transport/client_hello.h"
+#include "base/transport/tls/client_hello.h"
 #include "base/wire/proxy_header.h"
 #include "tests/fuzz/fuzz.h"
 

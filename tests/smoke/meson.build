@@ -21,7 +21,7 @@ gate = {
   'stream/postgres': [70, 'dataplane/stream/proxy/postgres controlplane/health/postgres'],
   'control/operations': [50, 'controlplane/drain controlplane/daemon/node controlplane/daemon/offline controlplane/cli/commands/cluster'],
   'control/includes': [30, 'base/config controlplane/cli/commands/config dataplane/daemon/config'],
-  'control/hosts': [15, 'dataplane/listen dataplane/vrrp base/config/value.c base/os/pattern.c base/transport/server_socket.c'],
+  'control/hosts': [15, 'dataplane/listen dataplane/vrrp base/config/value.c base/os/pattern.c base/transport/accept/server_socket.c'],
   'control/ownership': [40, 'controlplane/daemon/node dataplane/daemon/config controlplane/cli/commands/config'],
   'control/stored_files': [50, 'controlplane/store controlplane/daemon/node controlplane/cli/commands/config'],
   'log/log_transfer': [50, 'storage/transfer'],

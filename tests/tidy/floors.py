@@ -125,7 +125,7 @@ WITH_SUBDIRECTORIES = ("base/config", "controlplane/cli", "dataplane/packet/stag
                        "controlplane/import", "dataplane/stream/exchange",
                        "dataplane/stream/filter", "dataplane/stream/proxy",
                        "dataplane/packet/worker", "controlplane/health", "dataplane/daemon",
-                       "controlplane/daemon")
+                       "controlplane/daemon", "base/transport")
 # The subdirectories that belong to the module "base". Its others are modules of their own.
 BASE_LIBRARY = ("base/bytes", "base/containers", "base/hash", "base/os", "base/stats", "base/wire")
 

@@ -8,7 +8,7 @@
 #include "base/ipc/json_get.h"
 #include "base/log.h"
 #include "base/os/file.h"
-#include "base/transport/tls.h"
+#include "base/transport/tls/tls.h"
 #include "dataplane/daemon/config/diagnosis.h"
 #include "dataplane/daemon/config/files.h"
 #include "dataplane/daemon/config/source.h"

@@ -5,7 +5,7 @@
 #include "base/config/sources.h"
 #include "base/log.h"
 #include "base/placement/moves.h"
-#include "base/transport/tls_chain.h"
+#include "base/transport/tls/tls_chain.h"
 #include "dataplane/stream/worker/expiry.h"
 #include "dataplane/stream/worker/services.h"
 

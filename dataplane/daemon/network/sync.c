@@ -10,7 +10,7 @@
 #include "base/memory.h"
 #include "base/os/clock.h"
 #include "base/os/monitor_client.h"
-#include "base/transport/server_socket.h"
+#include "base/transport/accept/server_socket.h"
 #include "dataplane/daemon/daemon.h"
 #include "dataplane/packet/worker/exchange.h"
 #include "dataplane/packet/worker/readiness.h"

@@ -11,9 +11,9 @@
 #include "base/os/clock.h"
 #include "base/os/file.h"
 #include "base/os/write_error.h"
-#include "base/transport/acme_challenges.h"
-#include "base/transport/tls.h"
-#include "base/transport/tls_chain.h"
+#include "base/transport/tls/acme_challenges.h"
+#include "base/transport/tls/tls.h"
+#include "base/transport/tls/tls_chain.h"
 #include "dataplane/daemon/daemon.h"
 
 #define SILENCE_NS (20 * NANOSECONDS_PER_SECOND)

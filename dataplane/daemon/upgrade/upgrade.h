@@ -26,7 +26,7 @@
 #include <sys/types.h>
 
 #include "base/ipc/ipc.h"
-#include "base/transport/handover.h"
+#include "base/transport/accept/handover.h"
 #include "dataplane/bgp/bgp.h"
 #include "dataplane/daemon/upgrade/launcher.h"
 #include "dataplane/packet/worker/handover/handover.h"

@@ -3,7 +3,7 @@
 
 #include "base/bytes/span_text.h"
 #include "base/hash/crc32c.h"
-#include "base/transport/splice.h"
+#include "base/transport/socket/splice.h"
 #include "dataplane/cache/splice.h"
 #include "dataplane/stream/cache/cache_priv.h"
 #include "dataplane/stream/exchange/body/filters.h"

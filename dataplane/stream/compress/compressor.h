@@ -7,7 +7,7 @@
 
 #include "base/config/model/model.h"
 #include "base/stats/stats.h"
-#include "base/transport/scratch.h"
+#include "base/transport/memory/scratch.h"
 #include "base/transport/task.h"
 #include "base/transport/transport.h"
 

@@ -1,7 +1,7 @@
 // Decodes a gzip body in steps. A decoder takes about 86 KiB of its worker's counted memory.
 #pragma once
 
-#include "base/transport/buffer.h"
+#include "base/transport/memory/buffer.h"
 
 struct gunzip;
 

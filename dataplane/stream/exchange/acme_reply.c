@@ -2,7 +2,7 @@
 #include <strings.h>
 
 #include "base/bytes/base64.h"
-#include "base/transport/acme_challenges.h"
+#include "base/transport/tls/acme_challenges.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
 
 #define PREFIX         "/.well-known/acme-challenge/"

@@ -6,7 +6,7 @@
 // docs/design/proxy.md#memory
 #pragma once
 
-#include "base/transport/buffer.h"
+#include "base/transport/memory/buffer.h"
 #include "base/wire/ip.h"
 
 // A request is in one group of each kind. The narrower groups reach their limits first.

@@ -3,7 +3,7 @@
 
 #include "base/config/features/cgi/cgi.h"
 #include "base/containers/container.h"
-#include "base/transport/acme_challenges.h"
+#include "base/transport/tls/acme_challenges.h"
 #include "dataplane/resilience/deadline.h"
 #include "dataplane/stream/exchange/date.h"
 #include "dataplane/stream/exchange/exchange_priv.h"

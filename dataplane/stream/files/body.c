@@ -9,7 +9,7 @@
 
 #include "base/containers/container.h"
 #include "base/hash/crc32c.h"
-#include "base/transport/splice.h"
+#include "base/transport/socket/splice.h"
 #include "dataplane/stream/files/transfer_priv.h"
 
 #define TAIL_SIZE  WINDOW_MIN // of the file's end that is compared, and the least for the last part

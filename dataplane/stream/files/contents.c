@@ -4,7 +4,7 @@
 #include <sys/mman.h>
 
 #include "base/hash/crc32c.h"
-#include "base/transport/splice.h"
+#include "base/transport/socket/splice.h"
 
 #define BUDGET_MAX     (64U << 20)
 #define HUGE_PAGE_SIZE (2U << 20)

@@ -5,7 +5,7 @@
 #include "base/containers/link.h"
 #include "base/hash/random.h"
 #include "base/os/clock.h"
-#include "base/transport/splice.h"
+#include "base/transport/socket/splice.h"
 
 #define FILE_SIZE_MAX (4U << 20)
 #define RECORDS_BYTES (128U << 20) // for all workers, in equal shares

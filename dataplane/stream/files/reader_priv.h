@@ -8,7 +8,7 @@
 #include <errno.h>
 #include <sys/stat.h>
 
-#include "base/transport/descriptor_queue.h"
+#include "base/transport/accept/descriptor_queue.h"
 #include "dataplane/stream/files/file_path.h"
 #include "dataplane/stream/files/files.h"
 

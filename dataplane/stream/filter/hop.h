@@ -2,7 +2,7 @@
 #pragma once
 
 #include "base/config/model/model.h"
-#include "base/transport/buffer.h"
+#include "base/transport/memory/buffer.h"
 
 enum hop_kind {
     // The request moves to the hop's route, and passes all filters there.

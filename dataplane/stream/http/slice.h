@@ -2,7 +2,7 @@
 // buffer into which it was received.
 #pragma once
 
-#include "base/transport/buffer.h"
+#include "base/transport/memory/buffer.h"
 #include "dataplane/stream/http/message.h"
 
 #define HTTP_TRAILER_FIELDS_MAX 256u

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/transport/connection.h"
-#include "base/transport/scratch.h"
+#include "base/transport/memory/scratch.h"
 #include "dataplane/stream/http/body.h"
 #include "dataplane/stream/http/parse.h"
 #include "dataplane/stream/http/slice.h"

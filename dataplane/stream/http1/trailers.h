@@ -1,7 +1,7 @@
 // Keeps trailers beyond the call in which a codec has lent them, in the form of HTTP/1.
 #pragma once
 
-#include "base/transport/scratch.h"
+#include "base/transport/memory/scratch.h"
 #include "dataplane/stream/http/message.h"
 
 // Serializes the trailers after a few bytes of `prefix`. Returns false if no buffer is free, or if

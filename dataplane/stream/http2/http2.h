@@ -6,8 +6,8 @@
 // of this.
 #pragma once
 
-#include "base/transport/chunk_queue.h"
-#include "base/transport/scratch.h"
+#include "base/transport/memory/chunk_queue.h"
+#include "base/transport/memory/scratch.h"
 #include "base/transport/task.h"
 #include "base/transport/transport.h"
 #include "dataplane/stream/http/field_block.h"

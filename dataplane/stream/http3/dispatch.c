@@ -1,6 +1,6 @@
 // Gives each datagram to its session or to another worker, starts new connections, and sends the
 // replies that need no state: Version Negotiation, Retry, a refusal and Stateless Reset.
-#include "base/transport/handshake_queue.h"
+#include "base/transport/tls/handshake_queue.h"
 #include "dataplane/stream/http3/http3_priv.h"
 
 // From this many unfinished handshakes on, or an eighth of the worker's connections, a client must

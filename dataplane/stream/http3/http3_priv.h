@@ -12,7 +12,7 @@
 #include "base/containers/datagram_link.h"
 #include "base/hash/siphash.h"
 #include "base/os/clock.h"
-#include "base/transport/chunk_queue.h"
+#include "base/transport/memory/chunk_queue.h"
 #include "base/transport/task.h"
 #include "dataplane/stream/http3/field_count.h"
 #include "dataplane/stream/http3/http3.h"

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "base/containers/link.h"
-#include "base/transport/tls_external.h"
+#include "base/transport/tls/tls_external.h"
 #include "dataplane/stream/http3/http3_priv.h"
 
 // The connection's window is opened as soon as data arrives in order, because the windows of the

@@ -7,7 +7,7 @@
 
 #include "base/containers/intern.h"
 #include "base/os/monitor_client.h"
-#include "base/transport/tls_external.h"
+#include "base/transport/tls/tls_external.h"
 #include "dataplane/stream/http3/http3_priv.h"
 
 #define PRIORITY_SIZE    1024U

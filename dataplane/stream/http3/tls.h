@@ -1,7 +1,7 @@
 // The TLS settings of an HTTP/3 listener. They are reference-counted, and shared by all workers.
 #pragma once
 
-#include "base/transport/tls.h"
+#include "base/transport/tls/tls.h"
 
 struct http3_tls;
 

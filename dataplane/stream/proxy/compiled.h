@@ -7,7 +7,7 @@
 #pragma once
 
 #include "base/containers/intern.h"
-#include "base/transport/tls.h"
+#include "base/transport/tls/tls.h"
 #include "dataplane/stream/exchange/error_pages.h"
 #include "dataplane/stream/exchange/handler.h"
 #include "dataplane/stream/filter/chain.h"

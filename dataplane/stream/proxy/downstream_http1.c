@@ -2,7 +2,7 @@
 // the only code that touches that connection: it owns parsing, framing, keep-alive, pipelining,
 // half-close and the client's timeouts. An idle connection has no stream.
 
-#include "base/transport/unframed.h"
+#include "base/transport/socket/unframed.h"
 #include "dataplane/stream/filter/rate_limit/rate_limit.h"
 #include "dataplane/stream/proxy/client_priv.h"
 

@@ -5,7 +5,7 @@
 #include "base/config/features/access/access.h"
 #include "base/containers/container.h"
 #include "base/containers/pool.h"
-#include "base/transport/tls.h"
+#include "base/transport/tls/tls.h"
 #include "dataplane/ban/bans.h"
 #include "dataplane/stream/compress/compressor.h"
 #include "dataplane/stream/exchange/exchange.h"

@@ -1,7 +1,7 @@
 #include "dataplane/stream/proxy/relay.h"
 
-#include "base/transport/descriptor_queue.h"
-#include "base/transport/unframed.h"
+#include "base/transport/accept/descriptor_queue.h"
+#include "base/transport/socket/unframed.h"
 
 static struct relay_side *other(struct relay_side *side)
 {

@@ -1,5 +1,5 @@
 // TLS passthrough: routes a connection by the SNI name in its ClientHello.
-#include "base/transport/client_hello.h"
+#include "base/transport/tls/client_hello.h"
 #include "dataplane/stream/proxy/protocol.h"
 
 // `name` is NULL for a client without TLS.

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/transport/client_hello.h"
+#include "base/transport/tls/client_hello.h"
 #include "dataplane/stream/filter/rate_limit/rate_limit.h"
 #include "dataplane/stream/proxy/protocol.h"
 #include "dataplane/stream/upstream/heir.h"

@@ -1,6 +1,6 @@
 // Decodes a server's HTTP/1 response into a header block and body slices.
 
-#include "base/transport/splice.h"
+#include "base/transport/socket/splice.h"
 #include "dataplane/stream/http/repair.h"
 #include "dataplane/stream/upstream/upstream_priv.h"
 

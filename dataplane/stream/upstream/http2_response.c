@@ -1,7 +1,7 @@
 // Passes the events of a stream to an HTTP/2 server on to the owner of the upstream request.
 #include "dataplane/stream/upstream/session_priv.h"
 
-#include "base/transport/websocket.h"
+#include "base/transport/tls/websocket.h"
 
 static enum http_fault parse_head(struct upstream *upstream, const struct field_head *head)
 {

@@ -1,7 +1,7 @@
 // Connections to servers, and the idle pool of each server.
 #include <errno.h>
 
-#include "base/transport/fallback.h"
+#include "base/transport/socket/fallback.h"
 #include "base/wire/proxy_header.h"
 #include "dataplane/stream/upstream/upstream_priv.h"
 

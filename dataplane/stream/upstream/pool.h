@@ -3,9 +3,9 @@
 #pragma once
 
 #include "base/containers/pool.h"
-#include "base/transport/descriptor_queue.h"
-#include "base/transport/scratch.h"
-#include "base/transport/tls.h"
+#include "base/transport/accept/descriptor_queue.h"
+#include "base/transport/memory/scratch.h"
+#include "base/transport/tls/tls.h"
 #include "dataplane/stream/http/message.h"
 #include "dataplane/stream/upstream/node_queue.h"
 #include "dataplane/stream/upstream/replay.h"

@@ -8,7 +8,7 @@
 
 #include "base/config/model/model.h"
 #include "base/containers/intern.h"
-#include "base/transport/parked.h"
+#include "base/transport/accept/parked.h"
 #include "dataplane/balance/groups.h"
 #include "dataplane/resilience/blame.h"
 #include "dataplane/resilience/breaker.h"

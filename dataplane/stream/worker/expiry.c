@@ -3,7 +3,7 @@
 #include <time.h>
 
 #include "base/log.h"
-#include "base/transport/tls_chain.h"
+#include "base/transport/tls/tls_chain.h"
 
 #define WARNING_S (INT64_C(14) * 86400)
 

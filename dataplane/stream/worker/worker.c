@@ -10,8 +10,8 @@
 #include "base/os/clock.h"
 #include "base/os/numa.h"
 #include "base/os/scheduling.h"
-#include "base/transport/handover.h"
-#include "base/transport/tls_worker.h"
+#include "base/transport/accept/handover.h"
+#include "base/transport/tls/tls_worker.h"
 #include "dataplane/stream/worker/heap.h"
 #include "dataplane/stream/worker/memory.h"
 

@@ -2,8 +2,8 @@
 # searched in "FILE FUNCTION CALL ERROR SCENE".
 quiet:
   The call is a shortcut. The ordinary way does the same work, and reports its own errors:
-    - transport/socket_send.c send_directly
-    - transport/(splice|socket_splice|socket_zero_copy).c
+    - transport/socket/socket_send.c send_directly
+    - transport/socket/(splice|socket_splice|socket_zero_copy).c
     - files/probe.c
     - files/reader.c start_splicing
     - files/body.c send_last_part_if_intact
@@ -48,7 +48,7 @@ quiet:
   The protocol repairs lost datagrams, and reports a silent peer:
     - network/sync.c (receive|send_due)
   The listener is being closed, and the kernel resets the clients in its queue:
-    - transport/listener.c empty_queue
+    - transport/accept/listener.c empty_queue
   The message itself cannot be written:
     - base/log.c
 exit:

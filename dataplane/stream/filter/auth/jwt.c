@@ -7,7 +7,7 @@
 #include "base/config/features/authentication/authentication.h"
 #include "base/os/clock.h"
 #include "base/os/file.h"
-#include "base/transport/tls.h"
+#include "base/transport/tls/tls.h"
 #include "dataplane/stream/filter/auth/credentials/jwks_source.h"
 #include "dataplane/stream/filter/auth/method.h"
 

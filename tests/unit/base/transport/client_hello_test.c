@@ -1,5 +1,5 @@
 // The first message of TLS as OpenSSL makes it, taken apart and damaged.
-#include "base/transport/client_hello.h"
+#include "base/transport/tls/client_hello.h"
 
 #include <openssl/ssl.h>
 #include <string.h>

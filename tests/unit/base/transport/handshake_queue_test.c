@@ -3,7 +3,7 @@
 #include <unistd.h>
 
 #include "base/os/clock.h"
-#include "base/transport/handshake_queue.h"
+#include "base/transport/tls/handshake_queue.h"
 #include "tests/test.h"
 
 static void take_a_millisecond(struct handshake_step *step)

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "base/os/clock.h"
-#include "base/transport/handover.h"
+#include "base/transport/accept/handover.h"
 #include "base/transport/transport.h"
 #include "tests/test.h"
 

@@ -1,4 +1,4 @@
-#include "base/transport/scratch.h"
+#include "base/transport/memory/scratch.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
 // TLS between two connections of one transport, and what is shared between contexts.
-#include "base/transport/tls.h"
+#include "base/transport/tls/tls.h"
 
 #include <openssl/provider.h>
 #include <stdio.h>
@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "base/os/clock.h"
-#include "base/transport/tls_priv.h"
-#include "base/transport/tls_worker.h"
+#include "base/transport/tls/tls_priv.h"
+#include "base/transport/tls/tls_worker.h"
 #include "tests/test.h"
 
 static char folder[] = "/tmp/weir-tls-XXXXXX";

@@ -1,5 +1,5 @@
 // The store and the transport's splicer together, on real sockets.
-#include "base/transport/splice.h"
+#include "base/transport/socket/splice.h"
 
 #include <sys/socket.h>
 #include <unistd.h>

@@ -4,7 +4,7 @@
 
 #include "base/hash/fold.h"
 #include "base/resolver/resolver.h"
-#include "base/transport/tls.h"
+#include "base/transport/tls/tls.h"
 #include "dataplane/stream/filter/rate_limit/limiter/sync.h"
 
 #define STORE_UNITS_MAX ((1U << 31) - 1)

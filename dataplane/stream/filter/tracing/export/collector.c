@@ -9,7 +9,7 @@
 #include "base/os/clock.h"
 #include "base/os/file.h"
 #include "base/os/monitor_client.h"
-#include "base/transport/tls.h"
+#include "base/transport/tls/tls.h"
 #include "dataplane/stream/filter/tracing/export/collector_priv.h"
 
 #define FAULT_SIZE  128

@@ -1,0 +1,342 @@
+#include <errno.h>
+#include <netinet/tcp.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/containers/container.h"
+#include "base/containers/link.h"
+#include "base/os/acceptor.h"
+#include "base/os/clock.h"
+#include "base/transport/accept/handover.h"
+#include "base/transport/socket/keepalive.h"
+#include "base/transport/transport_priv.h"
+
+// While memory is full, new connections wait in the kernel. A longer wait would look like an
+// outage, so after this time they are accepted, and their requests are refused.
+#define FULL_PAUSE_NS NANOSECONDS_PER_SECOND
+
+// A new connection wakes only one of the rings that accept from a socket. If that ring's process is
+// dying, no other sees the connection until the next one arrives. A new accept looks at the queue
+// first, so each is renewed at this interval.
+#define RENEWAL_NS NANOSECONDS_PER_SECOND
+
+// A multishot accept may take a whole listen queue at once. With less room than that, the listener
+// polls its socket instead, and checks for room before each accept.
+#define BURST_MAX 4096u
+#define BATCH_MAX 64U // accepts after one poll
+// No account has a socket that is on its way to another worker, so that needs spare descriptors.
+#define DIVERT_ROOM 256U
+
+struct listener {
+    struct transport *transport;
+    struct listener *next;
+    const struct listener_user *user;
+    void *context;
+    struct ring_operation accepting;
+    struct timer retry, renewal;
+    struct acceptor socket;
+    uint64_t waits_since_ns; // for room for the next client; 0: it does not wait
+    bool accepts;            // `accepting` is the kernel's
+    bool again;              // as a multishot accept, not as a poll
+    bool cancelled;
+    bool stopped; // by transport_stop_accepting() or listener_retire()
+    bool owns_fd;
+    bool closed;
+};
+
+#define FROM(operation, field) CONTAINER_OF(operation, struct listener, field)
+
+// Clients leave a quarter for connections to servers, or none of them could be served.
+static uint32_t pool_room(const struct transport *transport)
+{
+    const struct pool *pool = &transport->connections;
+    const uint32_t share =
+        MIN(pool->capacity / 4 * 3 + transport->idle_connections, pool->capacity);
+    return share > pool->used ? share - pool->used : 0;
+}
+
+static uint32_t room_for(const struct transport *transport, enum descriptor_use use)
+{
+    return (uint32_t)min_u64(pool_room(transport), transport_descriptor_room(transport, use));
+}
+
+bool transport_is_full(const struct transport *transport)
+{
+    return room_for(transport, DESCRIPTORS_CLIENT) == 0;
+}
+
+bool transport_can_adopt(const struct transport *transport)
+{
+    return pool_room(transport) > 0;
+}
+
+void transport_count_idle(struct transport *transport, int change)
+{
+    transport->idle_connections += (uint32_t)change;
+}
+
+static bool is_nearly_full(const struct transport *transport)
+{
+    return room_for(transport, DESCRIPTORS_CLIENT) <= BURST_MAX + transport->idle_connections;
+}
+
+static void close_own_socket(struct listener *listener)
+{
+    if (!listener->owns_fd)
+        return;
+    close(listener->socket.fd);
+    listener->socket.fd = -1;
+    listener->owns_fd = false;
+}
+
+static void unlink_listener(struct listener *listener)
+{
+    close_own_socket(listener);
+    LINK_FIND_AND_REMOVE(listener, &listener->transport->listeners);
+    free(listener);
+}
+
+static bool pauses_for_memory(struct transport *transport)
+{
+    if (!memory_is_full(buffers_usage(transport->buffers))) {
+        transport->full_since_ns = 0;
+        return false;
+    }
+    if (!transport->full_since_ns)
+        transport->full_since_ns = transport->now_ns;
+    return transport->now_ns - transport->full_since_ns < FULL_PAUSE_NS;
+}
+
+static void accept_more(struct listener *listener)
+{
+    struct transport *transport = listener->transport;
+    if (listener->accepts || listener->closed || listener->stopped)
+        return;
+    if (listener->socket.retry_ns) {
+        timer_start(&transport->timers, &listener->retry, listener->socket.retry_ns);
+        return;
+    }
+    listener->accepts = true;
+    listener->cancelled = false;
+    listener->again = !pauses_for_memory(transport) && !is_nearly_full(transport);
+    if (listener->again)
+        ring_accept(transport->ring, listener->socket.fd, &listener->accepting);
+    else
+        ring_poll(transport->ring, listener->socket.fd, &listener->accepting);
+    if (!timer_is_running(&listener->renewal)) // all listeners in one turn
+        timer_start(&transport->timers, &listener->renewal,
+                    (transport->now_ns / RENEWAL_NS + 1) * RENEWAL_NS);
+}
+
+static void stop_accepting(struct listener *listener)
+{
+    if (!listener->accepts || listener->cancelled)
+        return;
+    listener->cancelled = true;
+    ring_cancel(listener->transport->ring, &listener->accepting);
+}
+
+struct connection *transport_adopt(struct transport *transport, int fd)
+{
+    struct connection *connection =
+        transport_can_adopt(transport) ? socket_connection_create(transport, fd) : NULL;
+    if (connection)
+        transport->counters.accepted++;
+    else
+        transport->counters.refused++;
+    return connection;
+}
+
+static void admit(struct listener *listener, int fd, bool fits)
+{
+    struct transport *transport = listener->transport;
+    struct transport_address peer = {.size = sizeof(peer.socket)};
+    // It may have gone already.
+    bool wanted = !listener->closed && getpeername(fd, &peer.socket.any, &peer.size) == 0;
+    struct connection *connection = wanted && fits ? socket_connection_create(transport, fd) : NULL;
+    if (!connection) {
+        transport->counters.refused++;
+        close(fd);
+        if (wanted)
+            listener->user->refused(listener, listener->context);
+        return;
+    }
+    transport->counters.accepted++;
+    listener->user->accepted(listener, listener->context, connection, &peer);
+    if (listener->again && (is_nearly_full(transport) || pauses_for_memory(transport)))
+        stop_accepting(listener);
+}
+
+void listener_take(struct listener *listener, int fd)
+{
+    admit(listener, fd, true);
+}
+
+static void take(struct listener *listener, int fd)
+{
+    const struct listener_user *user = listener->user;
+    const struct transport *transport = listener->transport;
+    listener->waits_since_ns = 0;
+    if (listener->closed || !user->divert ||
+        transport_descriptor_room(transport, DESCRIPTORS_CLIENT) < DIVERT_ROOM ||
+        !user->divert(listener->context, fd))
+        admit(listener, fd, !listener->again || room_for(transport, DESCRIPTORS_ACCEPTED) > 0);
+}
+
+static enum accept_obstacle find_obstacle(struct listener *listener)
+{
+    struct transport *transport = listener->transport;
+    if (pauses_for_memory(transport))
+        return ACCEPT_NO_MEMORY;
+    if (!listener->waits_since_ns)
+        listener->waits_since_ns = transport->now_ns;
+    if (pool_room(transport) == 0)
+        return ACCEPT_NO_CONNECTIONS;
+    if (transport->connections.used >= transport->reserved_clients &&
+        !descriptors_take_turn(DESCRIPTORS_CLIENT, !transport_is_full(transport),
+                               listener->waits_since_ns, transport->now_ns))
+        return ACCEPT_NO_DESCRIPTORS;
+    listener->waits_since_ns = 0;
+    return ACCEPT_POSSIBLE;
+}
+
+// The batch shrinks with the room, because these clients have yet to open connections to servers.
+static void take_batch(struct listener *listener)
+{
+    struct transport *transport = listener->transport;
+    enum accept_obstacle obstacle = find_obstacle(listener);
+    uint32_t count = 0;
+    do {
+        int fd = acceptor_take(&listener->socket, obstacle, transport->now_ns);
+        if (fd < 0)
+            break;
+        take(listener, fd);
+    } while (++count < BATCH_MAX && count < room_for(transport, DESCRIPTORS_CLIENT) / 8);
+}
+
+// If a wake-up has met our cancellation, the other process sees that connection late: see
+// RENEWAL_NS.
+static void empty_queue(struct listener *listener)
+{
+    for (uint32_t i = 0; i < BURST_MAX && !transport_is_full(listener->transport); i++) {
+        int fd = acceptor_take(&listener->socket, ACCEPT_POSSIBLE, listener->transport->now_ns);
+        if (fd < 0)
+            break;
+        take(listener, fd);
+    }
+    close_own_socket(listener);
+}
+
+static void accepted(struct ring_operation *operation, int32_t result, uint32_t flags)
+{
+    struct listener *listener = FROM(operation, accepting);
+    listener->accepts = flags & RING_MORE;
+    const bool is_open = !listener->closed && !listener->stopped;
+    if (result >= 0 && listener->again)
+        take(listener, result);
+    else if (result >= 0 && is_open)
+        take_batch(listener);
+    else if (is_open && !(result == -ECANCELED && listener->cancelled))
+        acceptor_fail(&listener->socket, -result, listener->transport->now_ns);
+    if (listener->stopped && !listener->closed && !listener->accepts)
+        empty_queue(listener);
+    if (listener->closed && !listener->accepts)
+        unlink_listener(listener);
+    else
+        accept_more(listener);
+}
+
+static void end_pause(struct listener *listener)
+{
+    timer_cancel(&listener->transport->timers, &listener->retry);
+    acceptor_resume(&listener->socket, listener->socket.retry_ns);
+    accept_more(listener);
+}
+
+static void try_again(struct timer *timer, uint64_t now_ns, void *context)
+{
+    end_pause(FROM(timer, retry));
+}
+
+static void renew(struct timer *timer, uint64_t now_ns, void *context)
+{
+    stop_accepting(FROM(timer, renewal));
+}
+
+void listeners_resume(struct transport *transport)
+{
+    for (struct listener *listener = transport->listeners; listener; listener = listener->next) {
+        if (listener->waits_since_ns && !transport_is_full(transport))
+            end_pause(listener);
+    }
+}
+
+enum error transport_listen(struct transport *transport, int fd, const struct listener_user *user,
+                            void *context, struct listener **listener)
+{
+    struct listener *made = calloc(1, sizeof(*made));
+    if (!made)
+        return ERROR_NO_MEMORY;
+    *made = (struct listener){
+        .transport = transport,
+        .next = transport->listeners,
+        .user = user,
+        .context = context,
+        .accepting.done = accepted,
+        .socket = {.fd = fd, .epoll_fd = -1},
+    };
+    timer_init(&made->retry, try_again);
+    timer_init(&made->renewal, renew);
+    transport->listeners = made;
+    accept_more(made);
+    *listener = made;
+    return ERROR_NONE;
+}
+
+void listener_defer(struct listener *listener, bool defer)
+{
+    // Another kind of socket does not know it, and goes on as it was.
+    setsockopt(listener->socket.fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &(int){defer}, sizeof(int));
+}
+
+void listener_keep_alive(struct listener *listener, uint64_t idle_ns)
+{
+    keepalive_enable(listener->socket.fd, idle_ns);
+}
+
+bool transport_stop_accepting(struct transport *transport)
+{
+    bool has_stopped = true;
+    for (struct listener *listener = transport->listeners; listener; listener = listener->next) {
+        listener->stopped = true;
+        stop_accepting(listener);
+        has_stopped &= !listener->accepts;
+    }
+    return has_stopped;
+}
+
+void listener_retire(struct listener *listener)
+{
+    listener->stopped = listener->owns_fd = true;
+    if (listener->accepts)
+        stop_accepting(listener);
+    else
+        empty_queue(listener);
+}
+
+void listener_close(struct listener *listener)
+{
+    listener->closed = true;
+    timer_cancel(&listener->transport->timers, &listener->retry);
+    timer_cancel(&listener->transport->timers, &listener->renewal);
+    if (listener->accepts)
+        stop_accepting(listener);
+    else
+        unlink_listener(listener);
+}
+
+void listeners_destroy(struct transport *transport)
+{
+    while (transport->listeners)
+        unlink_listener(transport->listeners);
+}

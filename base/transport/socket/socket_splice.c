@@ -1,0 +1,69 @@
+// Moves bytes to a socket without copying them, from another socket or from a pipe.
+// docs/design/proxy.md#handshakes-and-splicing
+#include <errno.h>
+#include <unistd.h>
+
+#include "base/transport/socket/socket_priv.h"
+
+bool connection_can_splice(const struct connection *connection)
+{
+    return connection->ops == &socket_ops &&
+           !((const struct socket_connection *)connection)->transport->splicer.is_unsupported;
+}
+
+// Spliced bytes would overtake queued ones.
+static bool is_idle(const struct socket_connection *target)
+{
+    return target->stage == STAGE_OPEN && !target->queue && !target->finish_wanted;
+}
+
+uint32_t connection_send_pipe(struct connection *connection, int pipe_fd, uint32_t size, bool fills)
+{
+    struct socket_connection *self = socket_of(connection);
+    if (!is_idle(self))
+        return 0;
+    size_t sent = splicer_send_pipe(&self->transport->splicer, pipe_fd, self->fd, size, 0);
+    self->transport->counters.sent_bytes += sent;
+    if (fills && sent == size)
+        socket_note_spliced(self, size);
+    else if (sent > 0)
+        socket_await_space(self);
+    return (uint32_t)sent;
+}
+
+// Empties the pipe into the inbox.
+static void receive_rest(struct socket_connection *self, uint32_t size)
+{
+    struct splicer *splicer = &self->transport->splicer;
+    struct buffer *buffer = buffer_create(self->transport->buffers, size);
+    if (!buffer) {
+        splicer_close(splicer);
+        self->fault = -ENOMEM;
+        return;
+    }
+    CHECK(read(splicer->pipe[0], buffer->data, size) == size);
+    socket_put_in_inbox(self, buffer, size);
+}
+
+bool socket_splice(struct socket_connection *self)
+{
+    struct transport *transport = self->transport;
+    struct connection *base = &self->base;
+    uint64_t size = 0;
+    struct connection *to = base->user->splice_target(base, &size);
+    if (!to || to->ops != &socket_ops || !is_idle(socket_of(to)))
+        return false;
+    uint32_t window = transport_limit_window(transport, connection_window(to, WINDOW_MAX));
+    size_t sent = 0;
+    size_t received =
+        splicer_relay(&transport->splicer, self->fd, socket_of(to)->fd, MIN(size, window), &sent);
+    if (received > sent)
+        receive_rest(self, (uint32_t)(received - sent));
+    transport->counters.received_bytes += sent;
+    transport->counters.sent_bytes += sent;
+    if (sent > 0) {
+        socket_note_spliced(socket_of(to), (uint32_t)sent);
+        base->user->spliced(base, (uint32_t)sent);
+    }
+    return received > 0;
+}

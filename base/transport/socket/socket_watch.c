@@ -1,0 +1,52 @@
+// Notices that a peer has gone while its connection is not read. One poll serves a connection for
+// its whole life, because a peer closes only once.
+#include <linux/tcp.h>
+#include <poll.h>
+
+#include "base/os/shortage.h"
+#include "base/transport/socket/socket_priv.h"
+#include "base/transport/tls/tls_connection_priv.h"
+
+// The kernel knows how long after the last data the FIN came, whether or not that data was read.
+// In TLS the last data is close_notify, so there only the end of reading can stand for that time.
+static bool has_given_up(const struct socket_connection *self, bool is_encrypted)
+{
+    struct tcp_info info;
+    if (is_encrypted ||
+        getsockopt(self->fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof(info)}) < 0)
+        return self->transport->now_ns >= self->watched_ns + CONNECTION_HALF_CLOSE_NS;
+    return info.tcpi_last_data_recv >=
+           info.tcpi_last_ack_recv + CONNECTION_HALF_CLOSE_NS / NANOSECONDS_PER_MILLISECOND;
+}
+
+static void closed(struct ring_operation *operation, int32_t result, uint32_t flags)
+{
+    struct socket_connection *self = SOCKET_FROM(operation, watching);
+    self->watches = false;
+    if (self->stage != STAGE_OPEN || result < 0) {
+        shortage_report("watch a connection", -result);
+        socket_may_go(self);
+        return;
+    }
+    struct connection *top = tls_above(&self->base);
+    if (!top->user || top->receives)
+        return;
+    if (top->user->peer_closed) {
+        top->user->peer_closed(top, result & POLLERR);
+    } else if (result & POLLERR || has_given_up(self, top != &self->base)) {
+        top->has_left = true;
+        if (top->user->left)
+            top->user->left(top);
+    }
+}
+
+void connection_watch(struct connection *connection)
+{
+    struct socket_connection *self = socket_below(connection);
+    self->watched_ns = self->transport->now_ns;
+    if (self->was_watched || self->stage != STAGE_OPEN)
+        return;
+    self->watches = self->was_watched = true;
+    self->watching.done = closed;
+    ring_poll_closed(self->transport->ring, self->fd, &self->watching);
+}
