@@ -15,6 +15,7 @@ enum descriptor_use {
     DESCRIPTORS_CLIENT = 24,     // idle connections to servers do not count against this
     DESCRIPTORS_ACCEPTED = 27,   // a client that the kernel has accepted already
     DESCRIPTORS_WORK = 30,       // admitted work, which waits beyond this
+    DESCRIPTORS_REUSE = 31,      // admitted work that an idle connection may serve
     DESCRIPTORS_ALL = 32,        // admitted work that cannot wait any longer
 };
 
@@ -29,7 +30,8 @@ struct descriptor_account {
 
 void descriptor_account_init(struct descriptor_account *account);
 void descriptor_account_fini(struct descriptor_account *account);
-// `idle` is the part of `held` that does not count against new clients.
+// `idle` is the part of `held` that does not count against new clients: idle connections, and the
+// discount for connections that need no further descriptor.
 void descriptor_account_set(struct descriptor_account *account, uint32_t held, uint32_t idle);
 
 // Returns how many more descriptors the use may open.

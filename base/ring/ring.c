@@ -353,6 +353,11 @@ void ring_close(struct ring *ring, int fd, struct ring_operation *operation)
     file_call_track(&ring->file_calls, entry, operation);
 }
 
+void ring_close_socket(struct ring *ring, int fd, struct ring_operation *operation)
+{
+    io_uring_prep_close(next_entry(ring, operation), fd);
+}
+
 void ring_close_in_background(struct ring *ring, int fd)
 {
     struct io_uring_sqe *entry = next_entry(ring, NULL);

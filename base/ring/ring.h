@@ -123,6 +123,8 @@ uint64_t ring_thread_shortages(void);
 
 // `operation` may be NULL.
 void ring_close(struct ring *ring, int fd, struct ring_operation *operation);
+// The kernel closes a socket at once, and never needs a thread for it.
+void ring_close_socket(struct ring *ring, int fd, struct ring_operation *operation);
 // Closes on a kernel thread. Freeing the pages of a large deleted file takes milliseconds.
 void ring_close_in_background(struct ring *ring, int fd);
 

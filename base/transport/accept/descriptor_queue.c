@@ -41,7 +41,7 @@ static bool may_proceed(struct transport *transport, const struct descriptor_wai
 {
     const bool has_room = transport_descriptor_room(transport, DESCRIPTORS_WORK) > 0 ||
                           (waiter->takes_idle && transport->idle_connections > 0 &&
-                           transport_descriptor_room(transport, DESCRIPTORS_WORK + 1) > 0);
+                           transport_descriptor_room(transport, DESCRIPTORS_REUSE) > 0);
     return descriptors_take_turn(DESCRIPTORS_WORK, has_room, since_ns, transport->now_ns);
 }
 

@@ -277,8 +277,7 @@ void dispatch_select(struct dispatch *dispatch)
         return;
     }
     dispatch->attempt.wait_cause = CAUSE_NO_DESCRIPTORS;
-    wait_until(dispatch, min_u64(dispatch->deadline_ns,
-                                 dispatch_now_ns(dispatch) + (2 * DESCRIPTOR_WAIT_NS)));
+    wait_until(dispatch, dispatch->deadline_ns); // the transport's queue has its own limit
 }
 
 static void serve_queue_once(struct backend *backend, uint64_t now_ns)
