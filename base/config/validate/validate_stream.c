@@ -2,6 +2,10 @@
 #include <string.h>
 
 #include "base/config/validate/validate_priv.h"
+#include "base/os/clock.h"
+
+// SSH and Redis sessions are quiet for long. TCP keepalive finds their dead peers.
+#define RELAY_IDLE_NS (3600ULL * NANOSECONDS_PER_SECOND)
 
 void validate_unique_names(struct reader *reader, const void *items, size_t size, uint32_t count,
                            const char *remedy)
@@ -17,12 +21,15 @@ void validate_unique_names(struct reader *reader, const void *items, size_t size
     validate_refuse_twice(reader, names, name_count, "duplicate name", remedy);
 }
 
-static void check_listener(struct reader *reader, const struct config_listener *listener)
+static void check_listener(struct reader *reader, struct config_listener *listener)
 {
     const struct config *config = reader->config;
     bool encrypted = listener->tls.certificate_count > 0;
     if (validate_is_bad(reader, &listener->protocol))
         return;
+    if ((listener->protocol == CONFIG_STREAM_TCP || listener->protocol == CONFIG_STREAM_TLS) &&
+        !validate_given(reader, &listener->limits.idle_timeout_ns))
+        listener->limits.idle_timeout_ns = RELAY_IDLE_NS;
     if (listener->protocol == CONFIG_STREAM_TLS && encrypted)
         complain(reader, validate_node_of(reader, &listener->protocol, listener),
                  "`tls:` is not allowed with `protocol: tls`, which is TLS passthrough\nremove "
@@ -68,7 +75,7 @@ static void check_listeners(struct reader *reader)
     struct named *places = arena_take(reader->scratch, (count + 1) * sizeof(*places));
     uint32_t place_count = 0;
     for (uint32_t i = 0; i < count; i++) {
-        const struct config_listener *listener = &config->listeners[i];
+        struct config_listener *listener = &config->listeners[i];
         check_listener(reader, listener);
         check_socket_access(reader, listener);
         if (has_path_of_another(config, i))

@@ -120,7 +120,7 @@ static void set_http_limits(struct hap *hap, const struct hap_section *frontend,
 {
     const char *keyword = "timeout client";
     hap_set_duration(limits, "body-timeout",
-                     hap_timeout_ms(hap, frontend, keyword, 24 * HAP_HOUR_MS), 30000);
+                     hap_timeout_ms(hap, frontend, keyword, 24 * HAP_HOUR_MS), 60000);
     if (hap_setting(frontend, "timeout http-request"))
         keyword = "timeout http-request";
     hap_set_duration(limits, "header-timeout", hap_timeout_ms(hap, frontend, keyword, HAP_HOUR_MS),

@@ -497,7 +497,8 @@ static bool finish_tcp_listener(struct frontend *frontend, json_t *listener)
     if (frontend->reads.hello)
         pass_through(frontend, listener);
     json_object_set(listener, "rate-limits", json_object_get(last, "rate-limits"));
-    hap_set_duration(import_map(listener, "limits"), "idle-timeout", frontend->idle_ms, 60000);
+    hap_set_duration(import_map(listener, "limits"), "idle-timeout", frontend->idle_ms,
+                     HAP_HOUR_MS);
     for (size_t i = 0; i < count; i++) {
         json_t *route = json_array_get(frontend->routes, i);
         const json_t *limits = json_object_get(route, "rate-limits");
