@@ -27,7 +27,8 @@ struct connection;
 #define CONNECTION_LOOKAHEAD 128u
 
 // FIN does not say whether a peer has gone or still reads. A peer that only closes its sending side
-// does so right after its last bytes. A FIN that comes this much later means that it has given up.
+// does so right after its last bytes. A FIN that comes this long and a round trip later means that
+// it has given up.
 #define CONNECTION_HALF_CLOSE_NS 200000000ULL
 
 struct connection_user {

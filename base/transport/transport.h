@@ -117,10 +117,6 @@ bool transport_connect_local(struct connection *connection,
 // again. Of a TCP socket's connection.
 void transport_doubt(struct connection *connection, uint32_t silence_ms);
 
-// Enables TCP keepalive on a socket's connection. It fails within about twice `idle_ns` if the peer
-// is gone.
-void transport_keep_alive(struct connection *connection, uint64_t idle_ns);
-
 // These return an address of a socket's connection, which may be encrypted, or zeros if it has
 // none.
 struct transport_address transport_local_address(struct connection *connection);

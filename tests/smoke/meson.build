@@ -109,6 +109,7 @@ gate = {
   'stream/auth_jwt': [10, 'dataplane/stream/filter/auth'],
   'stream/auth_keys': [10, 'dataplane/stream/filter/auth base/keys controlplane/cli/commands/stream'],
   'stream/cache_purge': [10, 'dataplane/stream/cache controlplane/purge'],
+  'stream/distance': [20, 'base/transport dataplane/stream/upstream dataplane/stream/filter/rate_limit'],
   'stream/cache_distance': [10, 'dataplane/stream/cache'],
   'stream/cache_splice': [10, 'dataplane/cache base/transport'],
   'stream/cgi': [10, 'dataplane/stream/upstream dataplane/stream/exchange'],

@@ -469,7 +469,7 @@ static void a_connection_that_accepts_no_stream_is_a_failure(void **unused)
     assert_int_equal(content_read(client), 504);
 }
 
-static void a_timeout_cancels_the_stream_and_retires_a_silent_connection(void **unused)
+static void a_timeout_cancels_only_the_stream(void **unused)
 {
     configure(HTTP2 "timeout: 1100ms,");
     struct peer *server = used_server();
@@ -483,7 +483,8 @@ static void a_timeout_cancels_the_stream_and_retires_a_silent_connection(void **
     expect_get(server, 5);
     rig_outlast_ms(&rig, 1100);
     assert_int_equal(content_read(client), 504);
-    assert_int_equal(expect_close(server), NGHTTP2_NO_ERROR);
+    peer_expect_reset(server, 5, NGHTTP2_CANCEL);
+    peer_sync(server);
 }
 
 static void protocol_errors_and_floods_end_the_connection(void **unused)
@@ -719,7 +720,7 @@ int main(int argc, char **argv)
         TEST(a_body_never_exceeds_its_framing),
         TEST(a_server_without_http2_gets_no_request),
         TEST(a_connection_that_accepts_no_stream_is_a_failure),
-        TEST(a_timeout_cancels_the_stream_and_retires_a_silent_connection),
+        TEST(a_timeout_cancels_only_the_stream),
         TEST(protocol_errors_and_floods_end_the_connection),
         TEST(many_headers_pass_and_too_many_bytes_do_not),
         TEST(connections_survive_a_reload_and_end_with_their_server),

@@ -44,6 +44,7 @@ shared = {
   'interop': 'dataplane/stream/http dataplane/stream/http1 dataplane/stream/proxy dataplane/stream/upstream',
   'judge': 'dataplane/stream/worker',
   'limits': 'dataplane/stream/proxy dataplane/stream/exchange dataplane/stream/upstream',
+  'liveness': 'base/transport dataplane/stream/upstream dataplane/stream/http2',
   'login_cache': 'dataplane/stream/filter/auth',
   'memory': 'dataplane/stream/worker dataplane/stream/proxy base/transport',
   'migrate': 'dataplane/stream/proxy dataplane/stream/exchange dataplane/stream/upstream',

@@ -22,8 +22,9 @@ static void all_who_wait_get_a_server_that_is_well_again(void **state)
     rig_outlast_ms(&rig, 20);
     for (size_t i = 0; i < 11; i++)
         clients[i] = rig_request(&rig, GET_WITH_ID);
+    rig_hear_end(servers[0]); // a trial gets a new connection
     for (size_t i = 0; i < 3; i++) {
-        servers[i] = i ? rig_accept(&rig, NULL) : servers[0];
+        servers[i] = rig_accept(&rig, NULL);
         rig_hear(servers[i], GET_FORWARDED);
     }
     assert_true(rig_is_silent(rig.servers[0]));

@@ -279,7 +279,8 @@ static const struct schema_field connections_fields[] = {
      .least = 100 * MILLISECOND,
      .most = 8 * (3600 * SECOND),
      .initial = "30s",
-     .help = "How long a server may be silent before Weir sends TCP keepalive probes. An HTTP/2 "
+     .help = "How long nothing may arrive from a server before Weir sends TCP keepalive probes. An "
+             "HTTP/2 "
              "server with an open stream gets a PING after twice this time. Weir closes the "
              "connection if there is no reply."},
     {.key = "tls",

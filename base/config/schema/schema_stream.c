@@ -290,7 +290,7 @@ static const struct schema_field limits_fields[] = {
      AT(config_client_limits, body_timeout_ns),
      .least = 10 * MILLISECOND,
      .most = DAY,
-     .initial = "30s",
+     .initial = "60s",
      .help = "How long a client may pause while it sends a request body or reads a response."},
     {.key = "idle-timeout",
      .type = SCHEMA_DURATION,
@@ -298,9 +298,9 @@ static const struct schema_field limits_fields[] = {
      .least = 10 * MILLISECOND,
      .most = 7 * DAY,
      .initial = "60s",
-     .help = "How long a keep-alive connection may be idle between requests. For `protocol: tcp` "
-             "and `tls`: how long no data may flow in either direction. The same for `postgres`, "
-             "where the default is 24h."},
+     .help = "How long a keep-alive connection may be idle between requests. For `protocol: tcp`, "
+             "`tls` and `postgres`: how long no data may flow in either direction. The default is "
+             "then 1h, and 24h for `postgres`."},
     {.key = "upgrade-idle-timeout",
      .type = SCHEMA_DURATION,
      AT(config_client_limits, upgrade_idle_ns),
@@ -315,7 +315,8 @@ static const struct schema_field limits_fields[] = {
      .least = 100 * MILLISECOND,
      .most = 8 * (3600 * SECOND),
      .initial = "30s",
-     .help = "How long a client may be silent before Weir sends TCP keepalive probes. An HTTP/2 "
+     .help = "How long nothing may arrive from a client before Weir sends TCP keepalive probes. An "
+             "HTTP/2 "
              "client with an open stream gets a PING after twice this time, and an HTTP/3 client "
              "after this time. Weir closes the "
              "connection if there is no reply."},

@@ -8,8 +8,7 @@
 #include "base/os/acceptor.h"
 #include "base/os/clock.h"
 #include "base/transport/accept/handover.h"
-#include "base/transport/socket/keepalive.h"
-#include "base/transport/transport_priv.h"
+#include "base/transport/socket/socket_priv.h"
 
 // While memory is full, new connections wait in the kernel. A longer wait would look like an
 // outage, so after this time they are accepted, and their requests are refused.
@@ -36,6 +35,7 @@ struct listener {
     struct timer retry, renewal;
     struct acceptor socket;
     uint64_t waits_since_ns; // for room for the next client; 0: it does not wait
+    uint16_t keepalive_s;    // for its connections
     bool accepts;            // `accepting` is the kernel's
     bool again;              // as a multishot accept, not as a poll
     bool cancelled;
@@ -162,6 +162,7 @@ static void admit(struct listener *listener, int fd, bool fits)
         return;
     }
     transport->counters.accepted++;
+    socket_of(connection)->keepalive_s = listener->keepalive_s;
     listener->user->accepted(listener, listener->context, connection, &peer);
     if (listener->again && (is_nearly_full(transport) || pauses_for_memory(transport)))
         stop_accepting(listener);
@@ -301,7 +302,7 @@ void listener_defer(struct listener *listener, bool defer)
 
 void listener_keep_alive(struct listener *listener, uint64_t idle_ns)
 {
-    keepalive_enable(listener->socket.fd, idle_ns);
+    listener->keepalive_s = keepalive_enable(listener->socket.fd, idle_ns);
 }
 
 bool transport_stop_accepting(struct transport *transport)

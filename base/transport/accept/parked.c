@@ -38,7 +38,8 @@ bool connection_park(struct connection *connection, struct parked_connection *pa
     if (!socket_is_quiet(plain) || (tls && !tls_is_quiet(tls)))
         return false;
     socket_set_reset(plain, false);
-    *parked = (struct parked_connection){.fd = plain->fd};
+    *parked = (struct parked_connection){
+        .fd = plain->fd, .keepalive_s = plain->keepalive_s, .received_ns = plain->received_ns};
     plain->fd = -1;
     socket_wait(plain); // keeps its memory until a running callback has returned
     connection_close(&plain->base, true);
@@ -62,6 +63,8 @@ struct connection *connection_unpark(struct transport *transport, struct parked_
         parked_connection_close(parked);
         return NULL;
     }
+    socket_of(plain)->keepalive_s = parked.keepalive_s;
+    socket_of(plain)->received_ns = min_u64(parked.received_ns, transport->now_ns);
     connection_set_movable(plain, true);
     if (!parked.ssl)
         return plain;

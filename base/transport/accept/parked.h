@@ -6,6 +6,8 @@
 // A connection that belongs to no transport. Any thread may take it.
 struct parked_connection {
     int fd;
+    uint16_t keepalive_s;
+    uint64_t received_ns;
     struct ssl_st *ssl;          // owned; NULL: it is not encrypted
     struct tls_context *context; // one reference, with `ssl`
 };

@@ -8,6 +8,7 @@
 
 #include "base/containers/container.h"
 #include "base/transport/socket/fallback.h"
+#include "base/transport/socket/liveness.h"
 #include "base/transport/socket/socket_priv.h"
 
 struct socket_fallback {
@@ -24,7 +25,7 @@ void socket_may_go(struct socket_connection *self)
     struct transport *transport = self->transport;
     if (self->fd >= 0) {
         self->ends = true;
-        ring_close(transport->ring, self->fd, &self->ending);
+        ring_close_socket(transport->ring, self->fd, &self->ending);
         self->fd = -1;
         return;
     }
@@ -55,6 +56,7 @@ void socket_go(struct socket_connection *self)
         socket_set_reset(self, false);
     self->stage = STAGE_CLOSING;
     timer_cancel(&self->transport->timers, &self->base.timer);
+    timer_cancel(&self->transport->timers, &self->liveness);
     socket_cancel_receiving(self);
     socket_abort_zero_copy(self);
     if (self->in_flight > 0 && self->queue->zero_copy)
@@ -227,6 +229,7 @@ static void ended(struct ring_operation *operation, int32_t result, uint32_t fla
             break;
         }
         self->stage = STAGE_OPEN;
+        self->received_ns = self->transport->now_ns;
         self->transport->counters.connected++;
         self->base.user->connected(&self->base);
         if (self->stage == STAGE_OPEN) {
@@ -375,6 +378,7 @@ struct connection *socket_connection_create(struct transport *transport, int fd)
     self->ending.done = ended;
     self->fd = fd;
     self->stage = STAGE_OPEN;
+    self->received_ns = transport->now_ns;
     socket_init_credit(self);
     return &self->base;
 }

@@ -28,6 +28,8 @@ struct socket_connection {
     struct buffer *inbox, *inbox_end; // received, not yet wanted
     struct send_queue *queue;         // NULL: nothing is queued
     struct socket_fallback *fallback; // owned, or NULL; only until it is connected
+    struct timer liveness;            // runs while data may be in flight; see liveness.c
+    uint64_t received_ns;             // see connection_received_ns()
     int fd;
     uint32_t pinned_sends; // zero-copy sends that await their notification
     uint8_t stage;
@@ -55,6 +57,7 @@ struct socket_connection {
     bool watches, was_watched; // `watching` is the kernel's; it has been
     uint8_t in_flight;         // pieces of `queue`, its first
     uint16_t error;            // the errno with which it has failed, or 0
+    uint16_t keepalive_s;      // the idle time of TCP keepalive; 0: it is off
     uint32_t in_flight_bytes;  //
     int32_t fault;             // of receiving, told when the inbox is empty
     uint32_t taken;            // by the peer, when somebody asked
@@ -133,6 +136,13 @@ void socket_release_queue(struct socket_connection *self, uint32_t count);
 
 // A zero-copy send has taken only `size` bytes. An ordinary one sends the rest, or gets the error.
 void socket_resend(struct socket_connection *self, uint32_t size);
+
+// liveness.c
+
+// Returns the value for `keepalive_s`. Accepted sockets inherit the options of a listening one.
+uint16_t keepalive_enable(int fd, uint64_t idle_ns);
+// Starts the timer `liveness`.
+void socket_await_acknowledgement(struct socket_connection *self);
 
 // socket_zero_copy.c
 

@@ -101,6 +101,7 @@ void socket_deliver(struct socket_connection *self)
 static void note_read(struct socket_connection *self, uint32_t size)
 {
     self->transport->counters.received_bytes += size;
+    self->received_ns = self->transport->now_ns;
     if (size >= BUFFER_SMALL_SIZE) {
         self->bulk = true;
         self->short_reads = 0;

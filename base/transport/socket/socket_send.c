@@ -43,6 +43,8 @@ static void update_blocked(struct socket_connection *self)
 static void spend_credit(struct socket_connection *self, uint32_t size)
 {
     self->credit = size < (uint32_t)self->credit ? self->credit - (int32_t)size : 0;
+    if (!timer_is_running(&self->liveness) && self->keepalive_s)
+        socket_await_acknowledgement(self);
 }
 
 uint32_t socket_window(struct connection *connection, uint32_t wanted)
@@ -343,12 +345,4 @@ bool socket_progresses(struct connection *connection)
     self->taken = is_tcp ? (uint32_t)info.tcpi_bytes_acked : in_kernel;
     bool has_data = connection_is_sending(connection) || (is_tcp && in_kernel > 1); // 1: the FIN
     return has_data && self->taken != before;
-}
-
-uint32_t connection_round_trip_us(struct connection *connection)
-{
-    struct tcp_info info = {.tcpi_min_rtt = 0};
-    getsockopt(socket_below(connection)->fd, IPPROTO_TCP, TCP_INFO, &info,
-               &(socklen_t){sizeof(info)});
-    return info.tcpi_min_rtt;
 }

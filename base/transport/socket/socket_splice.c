@@ -60,6 +60,7 @@ bool socket_splice(struct socket_connection *self)
     if (received > sent)
         receive_rest(self, (uint32_t)(received - sent));
     transport->counters.received_bytes += sent;
+    self->received_ns = transport->now_ns;
     transport->counters.sent_bytes += sent;
     if (sent > 0) {
         socket_note_spliced(socket_of(to), (uint32_t)sent);

@@ -4,19 +4,21 @@
 #include <poll.h>
 
 #include "base/os/shortage.h"
+#include "base/transport/socket/liveness.h"
 #include "base/transport/socket/socket_priv.h"
 #include "base/transport/tls/tls_connection_priv.h"
 
 // The kernel knows how long after the last data the FIN came, whether or not that data was read.
 // In TLS the last data is close_notify, so there only the end of reading can stand for that time.
-static bool has_given_up(const struct socket_connection *self, bool is_encrypted)
+static bool has_given_up(struct socket_connection *self, bool is_encrypted)
 {
+    const uint64_t allowed_ns = connection_allow_ns(&self->base, CONNECTION_HALF_CLOSE_NS);
     struct tcp_info info;
     if (is_encrypted ||
         getsockopt(self->fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof(info)}) < 0)
-        return self->transport->now_ns >= self->watched_ns + CONNECTION_HALF_CLOSE_NS;
+        return self->transport->now_ns >= self->watched_ns + allowed_ns;
     return info.tcpi_last_data_recv >=
-           info.tcpi_last_ack_recv + CONNECTION_HALF_CLOSE_NS / NANOSECONDS_PER_MILLISECOND;
+           info.tcpi_last_ack_recv + (allowed_ns / NANOSECONDS_PER_MILLISECOND);
 }
 
 static void closed(struct ring_operation *operation, int32_t result, uint32_t flags)

@@ -172,6 +172,7 @@ static int frame_received(nghttp2_session *library, const nghttp2_frame *frame, 
     case NGHTTP2_DATA:
     case NGHTTP2_HEADERS:
         session->keepalive.pinged_ns = 0;
+        session->keepalive.has_probed = false;
         __attribute__((fallthrough));
     case NGHTTP2_RST_STREAM:
         if ((stream = find(library, frame->hd.stream_id)))
@@ -259,6 +260,8 @@ static int frame_sent(nghttp2_session *library, const nghttp2_frame *frame, void
     case NGHTTP2_HEADERS:
     case NGHTTP2_DATA:
         rates_earn(session, &frame->hd);
+        if (end || frame->hd.type == NGHTTP2_HEADERS)
+            session->keepalive.asked_ns = transport_now_ns(session->worker->transport);
         if (!(stream = find(library, frame->hd.stream_id)))
             break;
         if (frame->hd.type == NGHTTP2_HEADERS)

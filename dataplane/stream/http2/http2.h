@@ -87,12 +87,15 @@ struct http2_options {
 
 // See keepalive.c.
 struct http2_keepalive {
-    uint64_t bytes;           // in both directions at the last tick, and those of a queued PING
     uint64_t confirmed_bytes; // sent before the last PING that was acknowledged
     uint64_t pinged_bytes;    // sent before the last PING
-    uint64_t moved_ns;        // when `bytes` last grew
+    uint64_t pinged_at;       // `received_bytes` at the last PING
     uint64_t pinged_ns;       // of the last PING; 0: HEADERS or DATA has arrived since
-    uint64_t deadline_ns;     // for the acknowledgement; 0: none is awaited
+    uint64_t deadline_ns;     // for the acknowledgement; 0: none is set
+    uint64_t excused_ns;      // when the peer was last unable to reply
+    uint64_t asked_ns;        // when a stream's headers or end were last sent
+    const char *lost;         // static: why the connection was given up without a FIN or a reset
+    bool has_probed;          // since HEADERS or DATA last arrived
 };
 
 // See input.c.
@@ -224,6 +227,11 @@ uint32_t http2_session_capacity(struct http2_session *session);
 
 // Returns true if the server has enabled extended CONNECT (RFC 8441).
 bool http2_session_allows_upgrade(struct http2_session *session);
+// Sends a PING to a server that may be gone, if its policy allows one. Call it while a stream is
+// open.
+void http2_session_probe(struct http2_session *session);
+// Returns true if nothing has arrived since a PING, and its reply is overdue.
+bool http2_session_ignores_ping(const struct http2_session *session);
 
 // Opens a stream. It ends with the headers unless http_has_body(). `TE: trailers` is passed on.
 // CONNECT stays open, and so does HTTP_CONNECTION_UPGRADES, which becomes an extended CONNECT.

@@ -115,7 +115,7 @@ static void close_connection(struct http2_session *session)
     notify_change(session);
     streams_deliver(session);
     timer_cancel(transport_timers(session->worker->transport), &session->timer);
-    connection_close(session->connection, cause == HTTP2_CAUSE_STALLED);
+    connection_close(session->connection, cause == HTTP2_CAUSE_STALLED || session->keepalive.lost);
     session->connection = NULL;
 }
 
@@ -318,8 +318,11 @@ static void sent(struct connection *connection)
 
 static void failed(struct connection *connection, enum connection_fault fault)
 {
+    struct http2_session *session = connection->context;
     if (fault == CONNECTION_NO_RESOURCES)
-        http2_session_close(connection->context, HTTP2_CAUSE_NO_MEMORY);
+        http2_session_close(session, HTTP2_CAUSE_NO_MEMORY);
+    else if (fault == CONNECTION_UNREACHABLE)
+        session->keepalive.lost = connection_failure_of(connection, fault).detail;
     finished(connection);
 }
 

@@ -12,6 +12,8 @@ static const struct {
 #undef CAUSE_ROW
 };
 
+const char ending_unacknowledged[] = "no TCP acknowledgement";
+
 const char *party_name(enum party party)
 {
     static const char *const names[] = {"client", "network", "server", "host", "weir"};
@@ -42,7 +44,8 @@ enum outcome cause_outcome(enum cause cause, bool is_connected)
 
 enum party ending_party(const struct ending *ending)
 {
-    bool has_no_reply = ending->cause == CAUSE_NO_RESPONSE && ending->phase == PHASE_CONNECT;
+    bool has_no_reply = (ending->cause == CAUSE_NO_RESPONSE && ending->phase == PHASE_CONNECT) ||
+                        ending->detail == ending_unacknowledged;
     return has_no_reply ? PARTY_NETWORK : causes[ending->cause].party;
 }
 

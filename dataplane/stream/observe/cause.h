@@ -70,6 +70,9 @@ struct ending {
     uint8_t phase;      // enum phase
 };
 
+// The detail of a wait that the network has caused, whatever has ended it.
+extern const char ending_unacknowledged[];
+
 const char *party_name(enum party party);
 const char *phase_name(enum phase phase);
 const char *cause_name(enum cause cause);

@@ -2,11 +2,13 @@
 // the only code that touches that connection: it owns parsing, framing, keep-alive, pipelining,
 // half-close and the client's timeouts. An idle connection has no stream.
 
+#include "base/transport/socket/liveness.h"
 #include "base/transport/socket/unframed.h"
 #include "dataplane/stream/filter/rate_limit/rate_limit.h"
 #include "dataplane/stream/proxy/client_priv.h"
 
-// The time for the response to begin, after a client has closed its sending side.
+// The time for the response to begin, after a client has closed its sending side. Distant servers
+// get their round trips in addition.
 #define HALF_CLOSE_GRACE_NS (1ULL * NANOSECONDS_PER_SECOND)
 // A drained node closes an idle connection after one to two times this long. An active client sends
 // a request first and gets `Connection: close`, and the others do not all reconnect at once.
@@ -50,7 +52,8 @@ static void wait_for_request(struct client *client)
     uint64_t timeout_ns = client->listener->config->limits.idle_timeout_ns;
     if (proxy->node_drained && client->requests > 0 && timeout_ns > 2 * DRAINED_IDLE_NS &&
         connection_queued(client->connection) == 0)
-        timeout_ns = DRAINED_IDLE_NS + random_below(&proxy->random, DRAINED_IDLE_NS);
+        timeout_ns = connection_allow_ns(client->connection, DRAINED_IDLE_NS) +
+                     random_below(&proxy->random, DRAINED_IDLE_NS);
     connection_expire(proxy->transport, client->connection, now_of(client) + timeout_ns);
 }
 
@@ -662,7 +665,9 @@ static bool survives_fin(struct http1_stream *stream)
     enum exchange_half_close verdict = exchange_half_close(&stream->exchange);
     if (verdict == HALF_CLOSE_IGNORED)
         return true;
-    if (verdict == HALF_CLOSE_ABORTS || now_ns - stream->received_ns >= CONNECTION_HALF_CLOSE_NS)
+    if (verdict == HALF_CLOSE_ABORTS ||
+        now_ns - stream->received_ns >=
+            connection_allow_ns(stream->client->connection, CONNECTION_HALF_CLOSE_NS))
         return false;
     if (!exchange_has_responded(&stream->exchange)) {
         stream->abort_ns = now_ns + HALF_CLOSE_GRACE_NS;
@@ -697,6 +702,21 @@ static void failed(struct connection *connection, enum connection_fault fault)
                  true);
 }
 
+// The distance of a new server is known only once it is connected, so this runs after the floor.
+static void end_grace(struct http1_stream *stream)
+{
+    const struct backend *backend = stream->exchange.stream.backend;
+    uint64_t end_ns = stream->abort_ns;
+    for (uint32_t i = 0; backend && i < backend->server_count; i++)
+        end_ns = max_u64(
+            end_ns, server_allow_ns(&backend->servers[i], stream->abort_ns, SERVER_ROUND_TRIPS));
+    struct client *client = stream->client;
+    if (now_of(client) < end_ns && exchange_half_close(&stream->exchange) != HALF_CLOSE_ABORTS)
+        connection_expire(client->listener->proxy->transport, client->connection, end_ns);
+    else
+        abort_client(client, REFUSAL_CLIENT_GONE, false);
+}
+
 static void expired(struct connection *connection)
 {
     struct client *client = connection->context;
@@ -704,7 +724,7 @@ static void expired(struct connection *connection)
     if (stream && !has_request(client))
         exchange_refuse(bound_exchange(stream), REFUSAL_HEAD_LATE);
     else if (stream && stream->abort_ns)
-        abort_client(client, REFUSAL_CLIENT_GONE, false);
+        end_grace(stream);
     else if (!connection_progresses(connection))
         abort_client(client, REFUSAL_BODY_LATE, stream != NULL);
     else if (stream)

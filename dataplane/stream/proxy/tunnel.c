@@ -181,6 +181,7 @@ static void connected(struct connection *member)
 {
     struct tunnel *tunnel = member->context;
     tunnel->connected_ns = transport_now_ns(tunnel->proxy->transport);
+    server_measure(tunnel->dispatch.attempt.server, member, tunnel->connected_ns);
     backend_connected(&tunnel->dispatch.attempt, tunnel->connected_ns);
     dispatch_answered(&tunnel->dispatch, OUTCOME_SUCCESS, 0);
     dispatch_serve_queue(tunnel->dispatch.backend, tunnel->connected_ns);

@@ -62,6 +62,7 @@ struct server {
     bool has_fallback;
     struct ip_address fallback;  // see struct proxy_names
     uint64_t tls_quiet_until_ns; // its next failed handshake is not logged before this
+    uint64_t measures_ns;        // the next time for server_measure()
     uint64_t connect_failed_ns;  // time of this worker's latest connection failure; 0: none
 };
 
@@ -133,6 +134,17 @@ void backend_retire(struct backend *backend);
 void backend_install(struct backend *backend, uint64_t now_ns);
 // Each worker then makes the backend its newest. Its running requests count for the new limits.
 void backend_adopt(struct backend *backend);
+
+// The round trips up to a response on a new connection: TCP, TLS 1.2 and the request.
+#define SERVER_ROUND_TRIPS 4U
+
+// Extends a time that suits a near server by this server's distance.
+static inline uint64_t server_allow_ns(const struct server *server, uint64_t floor_ns,
+                                       uint32_t round_trips)
+{
+    return floor_ns +
+           ((uint64_t)round_trips * server->shared->round_trip_ms * NANOSECONDS_PER_MILLISECOND);
+}
 
 // For server_is_enabled().
 void server_set_paused(struct server *server, bool is_paused, uint64_t now_ns);

@@ -3,7 +3,9 @@
 #include "dataplane/resilience/defaults.h"
 #include "dataplane/stream/upstream/backend_priv.h"
 
-// A connection failure within this time is a refusal. "No route to host" can take seconds.
+// Each of these times is a floor for server_allow_ns().
+
+// Any connection failure within this time is like a refusal. "No route to host" can take seconds.
 #define REFUSAL_NS (100 * RESILIENCE_MS)
 
 // Clients usually give up long before `timeout`. If a client leaves after this long, and the server
@@ -56,7 +58,8 @@ static void sample_latency(const struct attempt *attempt, enum outcome outcome, 
     struct backend *backend = server->backend;
     uint64_t elapsed_ns = attempt->waited_ns;
     if (outcome == OUTCOME_SUCCESS)
-        backend->cell->typical_ns = MIN(elapsed_ns, FAILURE_LATENCY_NS_MAX);
+        backend->cell->typical_ns =
+            min_u64(elapsed_ns, server_allow_ns(server, FAILURE_LATENCY_NS_MAX, 1));
     else if (outcome_is_failure(outcome) && elapsed_ns < backend->cell->typical_ns)
         elapsed_ns = backend->cell->typical_ns;
     latency_sample(&server->cell->latency, LATENCY_HALF_LIFE_NS, outcome, elapsed_ns, now_ns);
@@ -164,8 +167,9 @@ static void record_failure(struct attempt *attempt, uint64_t now_ns)
         return;
     }
     server->shared->connect_failed_ns = server->connect_failed_ns = now_ns;
-    server->shared->reachability =
-        now_ns - attempt->began_ns < REFUSAL_NS ? SERVER_REFUSING : SERVER_UNREACHABLE;
+    const bool refuses = attempt->ending.cause == CAUSE_REFUSED ||
+                         now_ns - attempt->began_ns < server_allow_ns(server, REFUSAL_NS, 1);
+    server->shared->reachability = refuses ? SERVER_REFUSING : SERVER_UNREACHABLE;
 }
 
 // Ends an attempt that got no response. Returns what it counts as for the server.
@@ -192,7 +196,7 @@ static void report_end(struct attempt *attempt, enum outcome outcome, enum outco
     struct server *server = attempt->server;
     struct shared_breaker *breaker = &server->shared->breaker;
     bool silent = outcome == OUTCOME_ABANDONED && !attempt->answered &&
-                  attempt->waited_ns >= SILENCE_NS &&
+                  attempt->waited_ns >= server_allow_ns(server, SILENCE_NS, SERVER_ROUND_TRIPS) &&
                   server_responded_ns(server) < attempt->asked_ns;
     enum outcome for_breaker =
         silent ? backend_attribute(attempt, OUTCOME_TIMEOUT, now_ns) : counted;
@@ -204,7 +208,8 @@ static void report_end(struct attempt *attempt, enum outcome outcome, enum outco
     if (!attempt->judged)
         feed_breaker(attempt, for_breaker, random, now_ns);
     else if (attempt->counted == OUTCOME_SUCCESS && outcome_is_failure(outcome) &&
-             now_ns - attempt->began_ns < EARLY_FAILURE_NS)
+             now_ns - attempt->began_ns <
+                 server_allow_ns(server, EARLY_FAILURE_NS, SERVER_ROUND_TRIPS))
         backend_report_breaker(
             server,
             breaker_revoke_trial(&breaker->core, server_breaker_limits(server), random, now_ns));

@@ -95,8 +95,9 @@ static enum tier tier_of(const struct server *server, bool affinity, uint64_t no
     if (server->is_down)
         return TIER_DOWN;
     if (now_ns < shared->breaker.admits_ns && !waits_for_trials(server, now_ns)) {
-        bool probes = affinity && shared->reachability == SERVER_REFUSING &&
-                      now_ns >= shared->connect_failed_ns + AFFINITY_PROBE_NS;
+        bool probes =
+            affinity && shared->reachability == SERVER_REFUSING &&
+            now_ns >= shared->connect_failed_ns + server_allow_ns(server, AFFINITY_PROBE_NS, 1);
         if (!probes)
             return TIER_BREAKER_OPEN;
     }
@@ -197,9 +198,10 @@ static bool was_tried(const struct attempt *attempt, const struct server *server
     return server->connect_failed_ns >= attempt->search_ns;
 }
 
-static bool is_stalled(const struct latency *latency, uint64_t now_ns)
+static bool is_stalled(const struct server *server, const struct latency *latency, uint64_t now_ns)
 {
-    return latency->unanswered >= STALL_REQUESTS && now_ns - latency->silent_ns >= STALL_NS;
+    return latency->unanswered >= STALL_REQUESTS &&
+           now_ns - latency->silent_ns >= server_allow_ns(server, STALL_NS, SERVER_ROUND_TRIPS);
 }
 
 static bool has_just_failed(const struct server *server)
@@ -224,7 +226,7 @@ static bool is_avoided(const struct costs *costs, struct server *server,
     if (balance_passes_over(server_held_back(server, costs->search->now_ns), costs->search->hash))
         return true;
     if (!backend->by_hash)
-        return is_stalled(latency, costs->search->now_ns) ||
+        return is_stalled(server, latency, costs->search->now_ns) ||
                (costs->search->attempt->tries > 0 && has_just_failed(server));
     uint32_t factor = backend->config->hash_balance_factor;
     return factor > 0 && group->weight > 0 &&

@@ -95,6 +95,8 @@ void backend_report_breaker(struct server *server, enum breaker_reason reason)
     breaker->opened = standing_of(state != BREAKER_CLOSED, reason);
     if (state == BREAKER_CLOSED)
         backend_return(server, backend->now_ns);
+    else if (state == BREAKER_HALF_OPEN) // a trial on a dead connection would say nothing
+        server->shared->doubted_ns = backend->now_ns;
     announce(server, events[state], breaker_reason_text(reason));
     backend->changes += state != BREAKER_HALF_OPEN;
 }

@@ -81,8 +81,7 @@ enum staleness http1_staleness(const struct upstream *upstream)
         return STALE_NO;
     if (server->connection->hears_first)
         return STALE_UNSENT;
-    bool crossed = dispatch_now_ns(&upstream->dispatch) - upstream->asked_ns < CROSSING_NS;
-    return server->was_reset || crossed ? STALE_SENT : STALE_NO;
+    return server->was_reset || upstream_may_have_crossed(upstream) ? STALE_SENT : STALE_NO;
 }
 
 const struct upstream_codec upstream_http1 = {

@@ -4,10 +4,6 @@
 
 #include "base/containers/container.h"
 
-// A connection is not used again if it stayed silent for so long after a request, until the request
-// was given up. The server or the network may have dropped it without a reset.
-#define SILENCE_NS NANOSECONDS_PER_SECOND
-
 // A server that closes its connections after a few requests refuses the same request many times.
 #define RESENDS_MAX 32U
 
@@ -175,11 +171,6 @@ static bool is_silent(const struct upstream *upstream)
     return upstream->session->http2.received_bytes == upstream->http2.received_bytes;
 }
 
-static uint64_t elapsed_since_asked_ns(const struct upstream *upstream)
-{
-    return dispatch_now_ns(&upstream->dispatch) - upstream->asked_ns;
-}
-
 static void release(struct upstream *upstream, bool persists)
 {
     struct server_session *session = upstream->session;
@@ -188,10 +179,12 @@ static void release(struct upstream *upstream, bool persists)
     if (upstream->http2.tunnel) {
         connection_close(upstream->http2.tunnel, true);
     } else if (stream) {
-        bool may_be_dead = !persists && is_silent(upstream) && !upstream_awaits_body(upstream) &&
-                           elapsed_since_asked_ns(upstream) >= SILENCE_NS;
+        // A proxy in front of the server may acknowledge what never arrives there.
+        if (!persists && is_silent(upstream) && stream->headers_sent &&
+            !upstream_awaits_body(upstream))
+            http2_session_probe(&session->http2);
         // The server may still end the connection because of an isolated request's headers.
-        if (may_be_dead || (session->isolated && !persists && !upstream->responding))
+        if (session->isolated && !persists && !upstream->responding)
             session_retire(session);
         bool sent = upstream->body_ended && stream->queued_bytes == 0;
         http2_stream_release(stream, persists && sent ? HTTP2_NO_ERROR : HTTP2_CANCEL);
@@ -223,7 +216,7 @@ static enum staleness staleness(const struct upstream *upstream)
         return upstream->resends < (is_routine ? RESENDS_MAX : 1) ? STALE_UNSENT : STALE_REFUSED;
     }
     bool crossed = attempt->cause == HTTP2_CAUSE_CLOSED && !attempt->is_first &&
-                   is_silent(upstream) && elapsed_since_asked_ns(upstream) < CROSSING_NS;
+                   is_silent(upstream) && upstream_may_have_crossed(upstream);
     return crossed && upstream->resends == 0 ? STALE_SENT : STALE_NO;
 }
 

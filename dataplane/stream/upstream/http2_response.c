@@ -125,6 +125,7 @@ static bool rejects_headers(const struct upstream *upstream)
 void stream_reset(struct http2_stream *stream, enum http2_cause cause)
 {
     struct upstream *upstream = stream->owner;
+    const char *lost = upstream->session->http2.keepalive.lost;
     upstream->http2.cause = (uint8_t)cause;
     if (cause == HTTP2_CAUSE_RESET)
         upstream->grpc_status = (uint8_t)grpc_status_of_reset(stream->code);
@@ -139,6 +140,8 @@ void stream_reset(struct http2_stream *stream, enum http2_cause cause)
         upstream_fail_invalid(upstream, "http2-limit", "oversized headers, or a flood of frames");
     else if (cause == HTTP2_CAUSE_HEADERS_LATE || cause == HTTP2_CAUSE_STALLED)
         upstream_time_out(upstream);
+    else if (cause == HTTP2_CAUSE_CLOSED && lost)
+        upstream_fail(upstream, (struct ending){.cause = CAUSE_UNREACHABLE, .detail = lost});
     else
         upstream_fail(
             upstream,

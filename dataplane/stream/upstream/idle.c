@@ -203,6 +203,10 @@ struct connection *server_unpark(const struct upstream_pool *pool, const struct 
             connection = connection_unpark(pool->transport, entry.connection);
         else
             parked_connection_close(entry.connection);
+        if (connection && server_doubts(server, connection)) {
+            connection_close(connection, true);
+            connection = NULL;
+        }
     }
     return connection;
 }

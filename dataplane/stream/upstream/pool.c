@@ -14,6 +14,9 @@
 #define FINS_BURST      128U
 #define FIN_INTERVAL_NS (250ULL * NANOSECONDS_PER_MILLISECOND)
 
+// A worker reads the round-trip time of at most one new connection to a server in this time.
+#define MEASURE_INTERVAL_NS NANOSECONDS_PER_SECOND
+
 void server_count_idle(struct upstream_pool *pool, struct server *server, int change)
 {
     transport_count_idle(pool->transport, change);
@@ -69,7 +72,9 @@ static void drop_idle(struct connection *connection)
         return;
     }
     uint64_t lasted_ns = transport_now_ns(pool->transport) - self->warmed_ns;
-    server->warmth.failed |= self->warmed_ns && (!self->established || lasted_ns < WARMTH_LAST_NS);
+    server->warmth.failed |=
+        self->warmed_ns &&
+        (!self->established || lasted_ns < server_allow_ns(server, WARMTH_LAST_NS, 1));
     take_out(self);
     server_close(self);
     preconnect_replace(pool, server);
@@ -199,7 +204,9 @@ static void connected(struct connection *connection)
 {
     struct server_connection *self = connection->context;
     self->established = true;
+    server_measure(self->server, connection, transport_now_ns(self->pool->transport));
     if (!self->upstream) {
+        self->warmed_ns = transport_now_ns(self->pool->transport);
         wait_for_use(self);
         return;
     }
@@ -272,6 +279,16 @@ static struct connection *dial_plain(struct backend_set *set, struct server *ser
         return NULL;
     }
     return below;
+}
+
+void server_measure(struct server *server, struct connection *connection, uint64_t now_ns)
+{
+    if (now_ns < server->measures_ns)
+        return;
+    server->measures_ns = now_ns + MEASURE_INTERVAL_NS;
+    const uint32_t round_trip_ms = connection_round_trip_us(connection) / 1000;
+    if (server->shared->round_trip_ms != round_trip_ms)
+        server->shared->round_trip_ms = round_trip_ms;
 }
 
 struct connection *server_encrypt(struct backend_set *set, struct server *server,
@@ -355,6 +372,9 @@ struct server_connection *server_connect(struct upstream *upstream)
     struct server *server = upstream->dispatch.attempt.server;
     struct upstream_origin *origin = upstream->origin;
     struct server_connection *self = origin->pinned ? pin_take(origin, server) : NULL;
+    while (!self && server->idle && server->idle->established &&
+           server_doubts(server, server->idle->connection))
+        drop_idle(server->idle->connection);
     if (!self && !upstream->needs_fresh && server->idle) {
         self = server->idle;
         take_out(self);

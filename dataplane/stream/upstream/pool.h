@@ -94,6 +94,8 @@ struct connection *server_dial_plain(struct backend_set *set, struct server *ser
                                      const struct upstream_origin *origin, struct attempt *attempt);
 struct connection *server_encrypt(struct backend_set *set, struct server *server,
                                   struct connection *below);
+// Takes the server's round-trip time from a connection that has just been established.
+void server_measure(struct server *server, struct connection *connection, uint64_t now_ns);
 // Returns the cause of a connection's failure, and logs it if it needs an operator.
 struct ending server_judge_failure(struct server *server, struct connection_failure failure);
 // The same after `connect-timeout`. `connection` is NULL if HTTP/2 has taken it over.

@@ -41,7 +41,9 @@ static void leave_server(struct server_session *self)
     if (!server)
         return;
     server->warmth.failed |=
-        self->warmed_ns && (!self->ready || now_of(self) - self->warmed_ns < WARMTH_LAST_NS);
+        self->warmed_ns &&
+        (!self->ready || now_of(self) - self->warmed_ns <
+                             server_allow_ns(server, WARMTH_LAST_NS, SERVER_ROUND_TRIPS));
     set_idle(self, false);
     server_end_private(server, &self->is_private);
     LINK_REMOVE(self);
@@ -290,6 +292,8 @@ static void connected(struct connection *connection)
     const uint64_t deadline_ns = connection->deadline_ns; // it also covers the server's SETTINGS
     const struct delay_mark mark = connection->mark;
     connection_expire(self->pool->transport, connection, 0);
+    if (server_of(self))
+        server_measure(server_of(self), connection, now_of(self));
     if (tls_version(connection) && !tls_is_http2(connection)) {
         if (self->may_fall_back)
             fall_back(self);
@@ -364,13 +368,21 @@ static struct server_session *dial(struct backend_set *set, struct server *serve
     return self;
 }
 
+static bool is_in_doubt(const struct server_session *self)
+{
+    return http2_session_ignores_ping(&self->http2) ||
+           server_doubts(self->server, self->http2.connection);
+}
+
 struct server_session *session_find(struct upstream *upstream, enum session_use use)
 {
     struct server *server = upstream->dispatch.attempt.server;
     struct server_session *self = use == SESSION_EXCLUSIVE ? NULL : server->sessions;
     for (struct server_session *next; self; self = next) {
         next = self->next;
-        if (self->http2.draining || !has_space(self)) {
+        if (self->ready && !self->http2.draining && is_in_doubt(self)) {
+            session_retire(self);
+        } else if (self->http2.draining || !has_space(self)) {
             set_idle(self, false);
             session_update(self); // removes it from this list
         } else if (use == SESSION_SHARED || is_unused(self)) {

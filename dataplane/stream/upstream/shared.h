@@ -123,8 +123,10 @@ struct shared_server {
     // Rarely written.
     _Alignas(SHARED_LINE) _Atomic uint64_t returned_ns; // start of its slow start; 0: none
     _Atomic uint32_t health_turns;                      // that were last applied to its breaker
-    _Atomic uint8_t reachability;                       // enum server_reachability
-    _Atomic bool is_paused;                             // it was last seen drained or held
+    _Atomic uint64_t doubted_ns;    // connections that are silent since before this get no request
+    _Atomic uint32_t round_trip_ms; // of a recent connection; 0: unknown, or near
+    _Atomic uint8_t reachability;   // enum server_reachability
+    _Atomic bool is_paused;         // it was last seen drained or held
     struct shared_breaker breaker;
 
     // Written under the backend's lock.

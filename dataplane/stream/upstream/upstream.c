@@ -5,6 +5,10 @@
 #include "dataplane/stream/upstream/heir.h"
 #include "dataplane/stream/upstream/session_priv.h"
 
+// A FIN that has crossed the request arrives within this time and a round trip. That the request is
+// acknowledged does not rule it out, because a sidecar may have sent the acknowledgement.
+#define CROSSING_NS (250ULL * NANOSECONDS_PER_MILLISECOND)
+
 static uint64_t now_of(const struct upstream *upstream)
 {
     return transport_now_ns(upstream->pool->transport);
@@ -53,6 +57,8 @@ static void review_replay(struct upstream *upstream)
 
 static void release_connection(struct upstream *upstream, bool persists)
 {
+    if (upstream->doubt_since_ns)
+        doubt_conclude(upstream);
     if (upstream->codec)
         upstream->codec->release(upstream, persists);
     replay_reclaim(&upstream->replay, &upstream->pool->spare_replays);
@@ -87,6 +93,19 @@ static struct connection *own_connection(const struct upstream *upstream)
                                 : NULL;
 }
 
+struct connection *upstream_carrier(const struct upstream *upstream)
+{
+    if (!upstream->established)
+        return NULL;
+    return upstream->session ? upstream->session->http2.connection : own_connection(upstream);
+}
+
+bool upstream_may_have_crossed(const struct upstream *upstream)
+{
+    return now_of(upstream) - upstream->asked_ns <
+           server_allow_ns(upstream->dispatch.attempt.server, CROSSING_NS, 1);
+}
+
 static enum phase phase_of(const struct upstream *upstream)
 {
     if (upstream->responding)
@@ -118,6 +137,14 @@ static bool has_stalled(const struct upstream *upstream)
            now_of(upstream) - resumed_ns > upstream->dispatch.slow_ns;
 }
 
+// Returns true if the attempt has waited in vain because the path to the server is broken.
+static bool was_cut_off(const struct upstream *upstream, enum outcome outcome)
+{
+    struct connection *connection = upstream_carrier(upstream);
+    return (outcome == OUTCOME_TIMEOUT || outcome == OUTCOME_ABANDONED) && connection &&
+           !upstream->dispatch.attempt.ending.detail && connection_is_in_doubt(connection);
+}
+
 static void end_attempt(struct upstream *upstream, enum outcome outcome, bool persists)
 {
     struct attempt *attempt = &upstream->dispatch.attempt;
@@ -133,6 +160,8 @@ static void end_attempt(struct upstream *upstream, enum outcome outcome, bool pe
         attempt->ending.phase = (uint8_t)phase_of(upstream);
     else if (attempt->ending.cause == CAUSE_TIMEOUT && outcome == OUTCOME_ABANDONED)
         attempt->ending.cause = CAUSE_DEADLINE;
+    if (was_cut_off(upstream, outcome))
+        attempt->ending.detail = ending_unacknowledged;
     release_connection(upstream, persists);
     dispatch_end_attempt(&upstream->dispatch, outcome);
     if (upstream->log)
@@ -270,6 +299,7 @@ void upstream_send_headers(struct upstream *upstream, struct http_changes *chang
         return;
     }
     upstream->dispatch.attempt.connected = upstream->established;
+    doubt_watch(upstream);
     if (upstream->awaits_continue && upstream->codec->lacks_continue)
         grant_continue(upstream);
     upstream->ops->flow(upstream);
@@ -379,7 +409,7 @@ static enum cause cause_if_stale(const struct upstream *upstream, enum staleness
     // A server that has read the request acknowledges it no later than with its FIN. A reset is the
     // reply to data that it has not read.
     bool has_crossed =
-        upstream->connection && now_of(upstream) - upstream->asked_ns < CROSSING_NS &&
+        upstream->connection && upstream_may_have_crossed(upstream) &&
         (cause == CAUSE_RESET || connection_unacknowledged(own_connection(upstream)) > 0);
     return staleness == STALE_UNSENT || has_crossed ? CAUSE_IDLE_CLOSE : cause;
 }
@@ -544,10 +574,8 @@ const char *upstream_state(const struct upstream *upstream)
 
 uint32_t upstream_round_trip_us(const struct upstream *upstream)
 {
-    struct connection *connection = upstream->session      ? upstream->session->http2.connection
-                                    : upstream->connection ? upstream->connection->connection
-                                                           : NULL;
-    return upstream->established && connection ? connection_round_trip_us(connection) : UINT32_MAX;
+    struct connection *connection = upstream_carrier(upstream);
+    return connection ? connection_round_trip_us(connection) : UINT32_MAX;
 }
 
 void upstream_rebind(struct upstream *upstream, const struct http_message *request,
@@ -579,6 +607,8 @@ void upstream_migrate(struct upstream *upstream, struct server *heir, struct bac
 
 struct connection *upstream_detach(struct upstream *upstream, struct attempt *attempt)
 {
+    if (upstream->doubt_since_ns)
+        doubt_conclude(upstream);
     struct connection *connection = upstream->codec->detach(upstream);
     upstream->codec = NULL;
     attempt_pause(&upstream->dispatch.attempt, true, now_of(upstream)); // for as long as it lasts

@@ -70,6 +70,8 @@ struct upstream {
     uint64_t asked_ns;                    // start of the last attempt
     uint64_t connected_ns;                // its new connection; 0: none
     uint64_t answered_ns;                 // response headers; 0: none yet
+    uint64_t doubt_since_ns;              // when it was sent on a quiet connection; or 0
+    struct timer doubt_timer;             // see doubt.c
     uint8_t resends;                      // attempts that were repeated without counting as retries
     bool established;                     // the attempt's connection is established
     bool paused;                          // the owner does not accept more of the response

@@ -3,11 +3,9 @@
 
 #include "base/config/features/cgi/cgi.h"
 #include "base/os/clock.h"
+#include "base/transport/socket/liveness.h"
 #include "base/wire/cgi.h"
 #include "dataplane/stream/upstream/upstream.h"
-
-// A FIN that crossed the request on an idle connection arrives within one round trip.
-#define CROSSING_NS (250ULL * NANOSECONDS_PER_MILLISECOND)
 
 #define WEBSOCKET_KEY "sec-websocket-key"
 
@@ -66,6 +64,10 @@ struct server_connection {
 
 // The attempt's new connection is established.
 void upstream_connected(struct upstream *upstream);
+// Returns the established connection on which the attempt is, alone or with others; or NULL.
+struct connection *upstream_carrier(const struct upstream *upstream);
+// Returns true if a FIN that arrives now may have left the server before the request got there.
+bool upstream_may_have_crossed(const struct upstream *upstream);
 // An attempt that has waited for its connection continues. May end the request.
 void upstream_resume(struct upstream *upstream);
 // Moves an attempt that has sent nothing from HTTP/2 to HTTP/1.
@@ -192,6 +194,15 @@ bool server_is_above_total(const struct server *server);
 void server_adopt_idle(const struct upstream_pool *pool, struct server *server);
 // Ends the sweeps, and closes the parked connections unless a newer configuration has the server.
 void server_drop_parked(const struct upstream_pool *pool, struct server *server);
+
+// doubt.c
+
+// Returns true if a new request should not use this established connection to the server.
+bool server_doubts(const struct server *server, struct connection *connection);
+// Call it when an attempt has been sent.
+void doubt_watch(struct upstream *upstream);
+// Call it before an attempt with `doubt_since_ns` gives up its connection.
+void doubt_conclude(struct upstream *upstream);
 
 // pin.c
 

@@ -374,5 +374,19 @@ class Failures(StoreTest):
         self.assertRegex(node.check().stderr, r"n0\.yaml:\d+.*its first line is empty")
 
 
+class Firewall(StoreTest):
+    def test_a_forgotten_connection_is_replaced_long_before_the_timeout(self):
+        self.start_store()
+        a, b = nodes = self.start_nodes(2)
+        ports = [line.split()[2].rpartition(":")[2] for line in self.here.run(
+            "ss", "-Htn", "state", "established", f"dport = :{STORE}").stdout.splitlines()]
+        self.here.run("nft", "table ip firewall { chain in { type filter hook input priority 0; "
+                      f"tcp sport {{ {', '.join(ports)} }} drop; }}; }}")
+        self.addCleanup(self.here.run, "nft", "delete table ip firewall")
+        self.assertEqual(30, self.passed(a, TOKEN, ["x"] * 30))
+        self.assert_remaining(70, nodes, TOKEN, "x")
+        self.assertNotIn("store is down", b.process.said())
+
+
 if __name__ == "__main__":
     harness.main()

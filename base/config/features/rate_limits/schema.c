@@ -209,7 +209,8 @@ static const struct schema_field store_fields[] = {
     {.key = "timeout",
      DURATION_AT(config_limit_store, timeout_ns, 10 * MILLISECOND, 300 * SECOND),
      .initial = "1s",
-     .help = "The store counts as down if connecting or one reply takes longer."},
+     .help = "The store counts as down if it is silent for this long while Weir connects or "
+             "awaits a reply."},
 };
 
 const struct schema_record schema_limit_store = {

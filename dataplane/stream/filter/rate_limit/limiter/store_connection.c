@@ -1,6 +1,7 @@
 // The connection to the store: DNS, TCP or a Unix socket, TLS, AUTH, and one command at a time.
 
 #include "base/log.h"
+#include "base/transport/socket/liveness.h"
 #include "dataplane/stream/filter/rate_limit/limiter/store_priv.h"
 
 static void disconnect(struct store_connection *self)
@@ -78,6 +79,7 @@ static void handle_error_reply(struct store_connection *self, struct span text)
 static void received(struct connection *connection, struct piece piece)
 {
     struct store_connection *self = connection->context;
+    start_waiting(self, self->phase); // a long reply may take its time
     enum store_reply_type type = store_reader_feed(&self->reader, piece_span(&piece), &self->reply);
     buffer_release(transport_buffers(self->transport), piece.buffer);
     if (type == STORE_REPLY_ERROR)
@@ -167,6 +169,25 @@ void store_connection_open(struct store_connection *self, const struct store_set
         fail_plainly(self, "no memory for a DNS query");
 }
 
+// Returns the end of a wait whose deadline has passed. Each step of the TLS handshake has the whole
+// timeout, and so has each part of a command that the store acknowledges.
+static uint64_t extended_deadline_ns(const struct store_connection *self, uint64_t now_ns)
+{
+    const uint64_t timeout_ns = self->settings->config->timeout_ns;
+    if (self->phase == STORE_CONNECTING && !connection_is_connecting(self->connection))
+        return connection_received_ns(self->connection) + timeout_ns;
+    const bool progresses = self->phase == STORE_WAITING &&
+                            connection_progresses(self->connection) &&
+                            connection_unanswered(self->connection) == 0;
+    return progresses ? now_ns + timeout_ns : self->deadline_ns;
+}
+
+static void reconnect(struct store_connection *self)
+{
+    store_connection_close(self);
+    store_connection_open(self, self->settings);
+}
+
 void store_connection_poll(struct store_connection *self)
 {
     uint64_t now_ns = transport_now_ns(self->transport);
@@ -179,6 +200,15 @@ void store_connection_poll(struct store_connection *self)
         else if (result->version > 0 || now_ns >= self->deadline_ns)
             fail(self, "cannot resolve the host name", span_of_string(result->error));
     }
+    // The store applies each batch once, so the session repeats it on the new connection.
+    if (self->phase == STORE_WAITING && connection_is_in_doubt(self->connection)) {
+        static struct log_limit limit = LOG_LIMIT(1, 60 * NANOSECONDS_PER_SECOND);
+        log_limited(&limit, LOG_INFO,
+                    "no TCP acknowledgement from the rate-limit store: reconnecting");
+        reconnect(self);
+    }
+    if (self->connection && now_ns >= self->deadline_ns)
+        self->deadline_ns = extended_deadline_ns(self, now_ns);
     if (now_ns < self->deadline_ns)
         return;
     if (self->phase == STORE_CONNECTING)
@@ -197,8 +227,7 @@ void store_connection_follow_name(struct store_connection *self)
         return;
     log_info("the rate limit store has a new address: reconnecting",
              LOG_STRING("host", self->settings->config->address.host));
-    store_connection_close(self);
-    store_connection_open(self, self->settings);
+    reconnect(self);
 }
 
 void store_connection_send(struct store_connection *self, const struct store_request *request)

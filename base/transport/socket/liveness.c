@@ -1,0 +1,118 @@
+// TCP keepalive (RFC 9293 section 3.8.4) finds a peer that has vanished, and keeps the state of a
+// quiet connection in firewalls. The kernel suspends it while data is in flight, and retransmits
+// for 15 minutes instead. A timer covers that case. TCP_USER_TIMEOUT would too, but it also ends a
+// connection whose peer only keeps its window closed.
+#include "base/transport/socket/liveness.h"
+
+#include <errno.h>
+#include <linux/tcp.h>
+
+#include "base/containers/container.h"
+#include "base/transport/socket/socket_priv.h"
+
+#define PROBES         5U
+#define DOUBT_TIMEOUTS 2U
+
+static uint32_t probe_interval_s(uint32_t idle_s)
+{
+    return idle_s > PROBES ? idle_s / (PROBES + 1) : 1;
+}
+
+uint16_t keepalive_enable(int fd, uint64_t idle_ns)
+{
+    const uint16_t idle_s =
+        (uint16_t)((idle_ns + NANOSECONDS_PER_SECOND - 1) / NANOSECONDS_PER_SECOND);
+    if (setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &(int){idle_s}, sizeof(int)) < 0)
+        return 0; // a Unix socket
+    setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &(uint32_t){probe_interval_s(idle_s)}, sizeof(int));
+    setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &(int){PROBES}, sizeof(int));
+    setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &(int){1}, sizeof(int));
+    return idle_s;
+}
+
+void transport_keep_alive(struct connection *connection, uint64_t idle_ns)
+{
+    CHECK(connection->ops == &socket_ops);
+    socket_of(connection)->keepalive_s = keepalive_enable(socket_of(connection)->fd, idle_ns);
+}
+
+// Returns zeros for a Unix socket.
+static struct tcp_info read_info(const struct socket_connection *self)
+{
+    struct tcp_info info = {.tcpi_state = 0};
+    getsockopt(self->fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof(info)});
+    return info;
+}
+
+// Linux limits its replies to window probes, so their count says nothing about a slow reader.
+static uint32_t unanswered_of(const struct tcp_info *info)
+{
+    return info->tcpi_snd_wnd > 0 ? MAX(info->tcpi_retransmits, info->tcpi_probes) : 0;
+}
+
+// Retransmissions back off, so they get twice the time of the keepalive probes.
+static uint64_t silence_limit_ms(const struct socket_connection *self)
+{
+    return (self->keepalive_s + (2ULL * PROBES * probe_interval_s(self->keepalive_s))) * 1000;
+}
+
+static void check_again(struct socket_connection *self, uint64_t delay_ms)
+{
+    timer_start(&self->transport->timers, &self->liveness,
+                self->transport->now_ns + (delay_ms * NANOSECONDS_PER_MILLISECOND));
+}
+
+static void check_silence(struct timer *timer, uint64_t now_ns, void *context)
+{
+    struct socket_connection *self = CONTAINER_OF(timer, struct socket_connection, liveness);
+    const struct tcp_info info = read_info(self);
+    const uint64_t silent_ms = MIN(info.tcpi_last_ack_recv, info.tcpi_last_data_recv);
+    const uint64_t limit_ms = silence_limit_ms(self);
+    if (info.tcpi_unacked == 0 && info.tcpi_notsent_bytes == 0 && !self->queue)
+        return; // TCP keepalive applies again
+    if (silent_ms < limit_ms)
+        check_again(self, limit_ms - silent_ms);
+    else if (self->stage == STAGE_CONNECTING || unanswered_of(&info) < DOUBT_TIMEOUTS)
+        check_again(self, self->keepalive_s * 1000ULL);
+    else
+        socket_fail(self, -ETIMEDOUT);
+}
+
+void socket_await_acknowledgement(struct socket_connection *self)
+{
+    timer_init(&self->liveness, check_silence);
+    check_again(self, silence_limit_ms(self) - (self->keepalive_s * 1000ULL));
+}
+
+uint64_t connection_received_ns(struct connection *connection)
+{
+    return socket_below(connection)->received_ns;
+}
+
+uint32_t connection_unanswered(struct connection *connection)
+{
+    const struct socket_connection *self = socket_below(connection);
+    if (self->stage == STAGE_FAILED)
+        return UINT32_MAX;
+    const struct tcp_info info = read_info(self);
+    return unanswered_of(&info);
+}
+
+bool connection_is_in_doubt(struct connection *connection)
+{
+    const struct socket_connection *self = socket_below(connection);
+    return self->transport->now_ns - self->received_ns >= LIVENESS_QUIET_NS &&
+           connection_unanswered(connection) >= DOUBT_TIMEOUTS;
+}
+
+uint32_t connection_round_trip_us(struct connection *connection)
+{
+    const uint32_t lowest_us = read_info(socket_below(connection)).tcpi_min_rtt;
+    return lowest_us == UINT32_MAX ? 0 : lowest_us; // the maximum stands for no sample
+}
+
+uint64_t connection_allow_ns(struct connection *connection, uint64_t floor_ns)
+{
+    return floor_ns +
+           ((uint64_t)connection_round_trip_us(connection) * NANOSECONDS_PER_MICROSECOND);
+}

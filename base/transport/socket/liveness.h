@@ -1,0 +1,31 @@
+// Whether the peer of a TCP connection is still there. Only what arrives proves that: data or an
+// acknowledgement. docs/design/proxy.md#dead-peers
+//
+// The functions accept sockets and TLS. A Unix socket has no timeouts to count.
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct connection;
+
+// TCP needs longer than this for two timeouts, so a shorter silence is not worth a system call.
+#define LIVENESS_QUIET_NS 400000000ULL
+
+// Fails a plain socket's connection with ETIMEDOUT once the peer is gone. That takes about twice
+// `idle_ns` on a quiet connection, and under three times with data in flight.
+void transport_keep_alive(struct connection *connection, uint64_t idle_ns);
+
+// Returns when the connection was established, or has last read data.
+uint64_t connection_received_ns(struct connection *connection);
+
+// Returns how many retransmission timeouts or keepalive probes in a row have had no reply. A peer
+// whose window is closed has none, and a connection that has failed has UINT32_MAX.
+uint32_t connection_unanswered(struct connection *connection);
+
+// Returns true if new work should prefer another connection. This is no reason to end the work that
+// the connection has, because the path may come back.
+bool connection_is_in_doubt(struct connection *connection);
+
+// Returns `floor_ns` plus the connection's round-trip time. Costs a system call.
+uint64_t connection_allow_ns(struct connection *connection, uint64_t floor_ns);

@@ -1,0 +1,337 @@
+// Peers that vanish in silence, and peers that are only slow. A socket filter stands for a firewall
+// that has forgotten a connection. The workers' clock is stopped, but TCP's own timers are real.
+#include <arpa/inet.h>
+#include <linux/filter.h>
+#include <netinet/tcp.h>
+#include <nghttp2/nghttp2.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "dataplane/stream/observe/refusal.h"
+#include "tests/stream/http2_upstream_rig.h"
+#include "tests/test.h"
+
+#define GET    "GET / HTTP/1.1\r\nHost: h\r\n\r\n"
+#define OK     "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"
+#define POOLED 4U
+
+static struct sockaddr_in web;
+
+static int set_up(void **unused)
+{
+    rig_clock_stop();
+    return content_open(unused);
+}
+
+static int keep(int fd)
+{
+    return clients[client_count++] = fd;
+}
+
+// Puts the listener and the only server on TCP. `listener` and `backend` are keys with commas.
+static void configure(const char *listener, const char *backend)
+{
+    struct sockaddr_in server;
+    const int fd = rig_bind_loopback(&server);
+    assert_int_equal(listen(fd, 16), 0);
+    assert_true(dup2(fd, rig.servers[0]) >= 0);
+    close(fd);
+    web = rig_free_address();
+    rig_configure(&rig,
+                  "node: {name: test}\nstream: {cores: [0], connections: 256, memory: 8MiB,\n"
+                  "  access-log: {path: %%/access}}\n"
+                  "backends: [{%s name: app, servers: [{name: a, address: '127.0.0.1:%u'}]}]\n"
+                  "listeners: [{%s name: web, address: '127.0.0.1:%u', backend: app}]\n",
+                  backend, ntohs(server.sin_port), listener, ntohs(web.sin_port));
+}
+
+static int connect_client(void)
+{
+    const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    assert_int_equal(connect(fd, (struct sockaddr *)&web, sizeof(web)), 0);
+    return fd;
+}
+
+static int get(void)
+{
+    const int fd = keep(connect_client());
+    rig_say(fd, GET);
+    return fd;
+}
+
+// Returns the state of the worker's end of a connection, or zeros if it has closed that end.
+static struct tcp_info far_end_of(int fd)
+{
+    struct sockaddr_in ours, theirs, other_ours, other_theirs;
+    struct tcp_info info = {0};
+    const socklen_t size = sizeof(ours);
+    assert_int_equal(getsockname(fd, (struct sockaddr *)&ours, &(socklen_t){size}), 0);
+    assert_int_equal(getpeername(fd, (struct sockaddr *)&theirs, &(socklen_t){size}), 0);
+    for (int other = 0; other < 1024; other++) {
+        if (getpeername(other, (struct sockaddr *)&other_theirs, &(socklen_t){size}) == 0 &&
+            getsockname(other, (struct sockaddr *)&other_ours, &(socklen_t){size}) == 0 &&
+            other_ours.sin_family == AF_INET && other_theirs.sin_port == ours.sin_port &&
+            other_ours.sin_port == theirs.sin_port)
+            getsockopt(other, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof(info)});
+    }
+    return info;
+}
+
+static void forget(int fd)
+{
+    struct sock_filter drop = BPF_STMT(BPF_RET | BPF_K, 0);
+    const struct sock_fprog program = {1, &drop};
+    rig_settle(&rig);
+    RIG_AWAIT(far_end_of(fd).tcpi_unacked == 0);
+    assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof(program)), 0);
+}
+
+static void remember(int fd)
+{
+    assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_DETACH_FILTER, &(int){0}, sizeof(int)), 0);
+}
+
+static bool has_logged(const char *text)
+{
+    char path[128], log[16384] = "";
+    snprintf(path, sizeof(path), "%s/access", rig.folder);
+    FILE *file = fopen(path, "re");
+    assert_non_null(file);
+    assert_in_range(fread(log, 1, sizeof(log) - 1, file), 0, sizeof(log) - 2);
+    fclose(file);
+    return strstr(log, text) != NULL;
+}
+
+// Leaves idle HTTP/1 connections. The last of them is reused first.
+static void fill_pool(int servers[POOLED])
+{
+    int waiting[POOLED];
+    for (uint32_t i = 0; i < POOLED; i++) {
+        waiting[i] = get();
+        servers[i] = keep(content_accept());
+    }
+    for (uint32_t i = 0; i < POOLED; i++) {
+        rig_say(servers[i], OK);
+        assert_int_equal(content_read(waiting[i]), 200);
+    }
+    rig_outlast_ms(&rig, 5000);
+}
+
+static void expect_new_connection(void)
+{
+    const int client = get();
+    rig_say(keep(content_accept()), OK);
+    assert_int_equal(content_read(client), 200);
+}
+
+static void a_forgotten_connection_casts_doubt_while_its_request_waits(void **unused)
+{
+    int servers[POOLED];
+    configure("", "");
+    fill_pool(servers);
+    for (uint32_t i = 0; i < POOLED; i++)
+        forget(servers[i]);
+    const int first = get(), dead = servers[POOLED - 1];
+    RIG_AWAIT(far_end_of(dead).tcpi_retransmits >= 2);
+    rig_outlast_ms(&rig, 1000);
+    expect_new_connection();
+    remember(dead); // doubt has closed nothing that was in use
+    rig_read_head(dead);
+    rig_say(dead, OK);
+    assert_int_equal(content_read(first), 200);
+}
+
+static void a_timeout_without_an_acknowledgement_names_the_network(void **unused)
+{
+    int servers[POOLED];
+    configure("", "timeout: 300ms,");
+    fill_pool(servers);
+    for (uint32_t i = 0; i < POOLED; i++)
+        forget(servers[i]);
+    const int first = get();
+    RIG_AWAIT(far_end_of(servers[POOLED - 1]).tcpi_retransmits >= 2);
+    rig_outlast_ms(&rig, 350);
+    assert_int_equal(content_read(first), 504);
+    expect_new_connection();
+    RIG_AWAIT((rig_outlast_ms(&rig, 10), has_logged("no TCP acknowledgement")));
+    assert_true(has_logged("\"party\":\"network\""));
+}
+
+static void a_slow_server_keeps_its_pooled_connections(void **unused)
+{
+    int servers[POOLED];
+    configure("", "timeout: 5s,");
+    fill_pool(servers);
+    const int first = get();
+    rig_read_head(servers[POOLED - 1]);
+    rig_outlast_ms(&rig, 6000);
+    assert_int_equal(content_read(first), 504);
+    const int second = get();
+    rig_read_head(servers[POOLED - 2]);
+    rig_say(servers[POOLED - 2], OK);
+    assert_int_equal(content_read(second), 200);
+    RIG_AWAIT((rig_outlast_ms(&rig, 10), has_logged("\"party\":\"server\"")));
+}
+
+static void the_trial_of_a_breaker_gets_a_new_connection(void **unused)
+{
+    int servers[POOLED];
+    configure("", "panic: 0, breaker: {consecutive-errors: 1, open-duration: 1s},");
+    fill_pool(servers);
+    const int first = get();
+    rig_read_head(servers[POOLED - 1]);
+    rig_say(servers[POOLED - 1], "HTTP/1.1 503 Busy\r\nContent-Length: 0\r\n\r\n");
+    assert_int_equal(content_read(first), 503);
+    rig_outlast_ms(&rig, 5000);
+    expect_new_connection();
+}
+
+static void respond(struct peer *server, uint32_t stream, int client)
+{
+    peer_send_headers(server, stream, END_STREAM, ":status: 200\ncontent-length: 0\n");
+    assert_int_equal(content_read(client), 200);
+}
+
+// Returns the server's end of a new HTTP/2 connection that has served one request.
+static struct peer *serve_on_new_connection(void)
+{
+    const int client = get();
+    struct peer *server = accept_server();
+    peer_expect_headers(server, 1, true, "");
+    respond(server, 1, client);
+    peer_sync(server);
+    return server;
+}
+
+// The connection is busy until it is forgotten, so no request watches it.
+static void new_requests_avoid_a_forgotten_http2_connection(void **unused)
+{
+    configure("", "connections: {protocol: http2},");
+    struct peer *server = serve_on_new_connection();
+    forget(server->fd);
+    const int first = get();
+    RIG_AWAIT(far_end_of(server->fd).tcpi_retransmits >= 2);
+    rig_outlast_ms(&rig, 1000);
+    serve_on_new_connection();
+    remember(server->fd);
+    peer_expect_headers(server, 3, true, "");
+    respond(server, 3, first);
+}
+
+// Reads frames up to a PING without replying to it.
+static void skip_to_ping(const struct peer *peer, uint8_t payload[FRAME_SIZE_MAX])
+{
+    uint8_t header[9] = {0};
+    while (header[3] != PING) {
+        assert_true(rig_is_readable(peer->fd, RIG_PATIENCE_MS));
+        assert_int_equal(recv(peer->fd, header, sizeof(header), MSG_WAITALL), sizeof(header));
+        const size_t size = (size_t)header[1] << 8 | header[2];
+        assert_true(size == 0 || recv(peer->fd, payload, size, MSG_WAITALL) == (ssize_t)size);
+    }
+}
+
+static void time_out(struct peer *server, uint32_t stream)
+{
+    const int client = get();
+    peer_expect_headers(server, stream, true, "");
+    rig_outlast_ms(&rig, 150);
+    assert_int_equal(content_read(client), 504);
+}
+
+// The test's kernel acknowledges everything, as a sidecar does.
+static void an_ignored_probe_steers_requests_away(void **unused)
+{
+    uint8_t payload[FRAME_SIZE_MAX];
+    configure("", "timeout: 100ms, connections: {protocol: http2},");
+    struct peer *server = serve_on_new_connection();
+    time_out(server, 3);
+    skip_to_ping(server, payload);
+    rig_outlast_ms(&rig, 1000);
+    serve_on_new_connection();
+}
+
+static void a_slow_http2_server_gets_one_probe_and_keeps_its_connection(void **unused)
+{
+    uint8_t payload[FRAME_SIZE_MAX];
+    configure("", "timeout: 100ms, connections: {protocol: http2},");
+    struct peer *server = serve_on_new_connection();
+    time_out(server, 3);
+    skip_to_ping(server, payload);
+    peer_send(server, PING, ACK, 0, payload, 8);
+    peer_expect_reset(server, 3, NGHTTP2_CANCEL);
+    for (uint32_t stream = 5; stream <= 9; stream += 2) {
+        rig_outlast_ms(&rig, 2000);
+        time_out(server, stream);
+        assert_int_equal(recv(server->fd, payload, 13, MSG_WAITALL), 13);
+        assert_int_equal(payload[3], RST_STREAM);
+    }
+}
+
+static void sending_to_a_client_does_not_postpone_its_ping(void **unused)
+{
+    uint8_t payload[FRAME_SIZE_MAX];
+    configure("limits: {keepalive-time: 1s},", "");
+    struct peer *client = &peers[peer_count++];
+    peer_open_client(client, connect_client());
+    peer_send_headers(client, 1, END_STREAM,
+                      ":method: GET\n:scheme: http\n:authority: h\n:path: /\n");
+    const int server = keep(content_accept());
+    rig_say(server, "HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n");
+    for (int i = 0; i < 16 && content_count(STREAM_REFUSALS, REFUSAL_CLIENT_GONE) == 0; i++) {
+        send(server, "x", 1, MSG_NOSIGNAL);
+        RIG_AWAIT(far_end_of(client->fd).tcpi_unacked == 0);
+        rig_outlast_ms(&rig, 510);
+    }
+    skip_to_ping(client, payload);
+    content_await(STREAM_REFUSALS, REFUSAL_CLIENT_GONE, 1);
+}
+
+// TCP keepalive finds neither of the two clients, because data waits for both.
+static void a_relay_ends_with_a_dead_peer_and_outlasts_a_slow_one(void **unused)
+{
+    static const char block[65536];
+    configure("protocol: tcp, limits: {keepalive-time: 1s},", "");
+    const int slow = keep(connect_client()), slow_server = keep(rig_accept(&rig, NULL));
+    const int dead = keep(connect_client()), dead_server = keep(rig_accept(&rig, NULL));
+    while (!rig_is_held_up(slow_server))
+        send(slow_server, block, sizeof(block), MSG_DONTWAIT);
+    forget(dead);
+    rig_say(dead_server, "news");
+    for (int i = 0; i < 400 && !rig_is_readable(dead_server, 100); i++)
+        rig_outlast_ms(&rig, 500);
+    rig_hear_end(dup(dead_server));
+    rig_outlast_ms(&rig, 60000);
+    rig_relay(slow, slow_server, "still here");
+}
+
+static void a_quiet_relay_lasts_an_hour(void **unused)
+{
+    configure("protocol: tcp,", "");
+    const int client = keep(connect_client()), server = keep(rig_accept(&rig, NULL));
+    rig_outlast_ms(&rig, 3590 * 1000);
+    rig_relay(server, client, "news");
+    RIG_AWAIT(far_end_of(client).tcpi_unacked == 0);
+    rig_outlast_ms(&rig, 3610 * 1000);
+    content_await(STREAM_REFUSALS, REFUSAL_IDLE, 1);
+}
+
+#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_forgotten_connection_casts_doubt_while_its_request_waits),
+        TEST(a_timeout_without_an_acknowledgement_names_the_network),
+        TEST(a_slow_server_keeps_its_pooled_connections),
+        TEST(the_trial_of_a_breaker_gets_a_new_connection),
+        TEST(new_requests_avoid_a_forgotten_http2_connection),
+        TEST(an_ignored_probe_steers_requests_away),
+        TEST(a_slow_http2_server_gets_one_probe_and_keeps_its_connection),
+        TEST(sending_to_a_client_does_not_postpone_its_ping),
+        TEST(a_relay_ends_with_a_dead_peer_and_outlasts_a_slow_one),
+        TEST(a_quiet_relay_lasts_an_hour),
+    };
+    if (argc > 1)
+        cmocka_set_test_filter(argv[1]);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
