@@ -222,6 +222,8 @@ static enum error open_log(struct log_worker *worker)
     if (error)
         return error_explain(worker->why, sizeof(worker->why), error, "log: %.200s: %.300s",
                              config->path, why);
+    spool_follow_clock(worker->spool, clock_realtime_ms(),
+                       clock_monotonic_ns() / NANOSECONDS_PER_MILLISECOND);
     struct span memory = spool_memory(worker->spool);
     if (ring_pin(ring, (void *)(uintptr_t)memory.data, memory.size))
         log_info("log memory is not locked: disk I/O uses slightly more CPU",
@@ -370,8 +372,9 @@ static void destroy(struct log_worker *worker)
 // Returns the time of day, once the log has adopted any step of it.
 static uint64_t follow_clock(struct log_worker *worker)
 {
-    const uint64_t time_ms = clock_realtime_ms();
-    broker_follow_clock(worker->broker, clock_monotonic_ns(), (int64_t)time_ms);
+    const uint64_t time_ms = clock_realtime_ms(), now_ns = clock_monotonic_ns();
+    spool_follow_clock(worker->spool, time_ms, now_ns / NANOSECONDS_PER_MILLISECOND);
+    broker_follow_clock(worker->broker, now_ns, (int64_t)time_ms);
     return time_ms;
 }
 
@@ -432,7 +435,7 @@ static uint64_t compact(struct log_worker *worker, bool is_tick)
     if (is_tick || budget > 0) {
         if (!transfer_hold(worker->transfer))
             return MAINTAIN_NS;
-        worker->compacts = spool_compact(worker->spool, clock_realtime_ms(),
+        worker->compacts = spool_compact(worker->spool, follow_clock(worker),
                                          budget > 0 ? budget : SPOOL_COMPACT_STEP);
         if (spool_compaction_due(worker->spool) > 0)
             return 0;

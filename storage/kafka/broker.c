@@ -6,8 +6,7 @@
 #include "storage/kafka/transactions.h"
 #include "storage/log/isolation.h"
 
-#define REDATE_STEP_MS    3000000 // the log believes timestamps that are up to an hour ahead
-#define CLOCK_STEP_MIN_MS 2000    // less may be a delay between the readings of the two clocks
+#define CLOCK_STEP_MIN_MS 2000 // less may be a delay between the readings of the two clocks
 
 #define OUTPUT_SIZE_MIN 512u
 #define PIECES_MIN      4u
@@ -64,8 +63,6 @@ void broker_follow_clock(struct broker *broker, uint64_t now_ns, int64_t unix_ms
         return;
     broker->now_ns = now_ns; // an earlier time could now be before 1970
     broker->options.unix_ms += step_ms;
-    if (step_ms > REDATE_STEP_MS)
-        spool_redate(broker->options.spool, (uint64_t)unix_ms);
     transactions_step_clock(broker->transactions, step_ms);
     groups_restart_retention(coordinator_groups(broker->coordinator), unix_ms);
 }

@@ -377,6 +377,10 @@ enum error coordinator_create(struct broker *broker)
     error = load(made);
     if (error)
         return error; // the broker destroys the coordinator
+    const uint64_t now_ms = (uint64_t)broker_unix_ms(broker);
+    if (spool_aging_time_ms(broker->options.spool, now_ms, (uint64_t)options.offset_retention_ms) <
+        now_ms)
+        groups_restart_retention(made->groups, (int64_t)now_ms);
     groups_start(made->groups, broker_now(broker));
     go_on(made);
     return ERROR_NONE;

@@ -579,6 +579,7 @@ static void sweep(struct timer *timer, uint64_t now_ns, void *context)
             transaction_store(at); // or in the next sweep
         transaction_advance(at);
     }
+    now_ms = (int64_t)spool_aging_time_ms(transactions->spool, (uint64_t)now_ms, ID_EXPIRY_MS);
     for (uint32_t i = 0; i < EXPIRY_BATCH && expire_oldest(transactions, now_ms - ID_EXPIRY_MS);)
         i++;
     forget_obsolete_ranges(transactions);

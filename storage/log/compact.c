@@ -95,12 +95,14 @@ static void begin_pass(struct spool *spool, struct partition *partition, uint64_
     compaction->merge.segment = SEGMENT_NONE;
     compaction->rewrite = (struct rewrite){
         .keys = compaction->keys,
+        .clock = &spool->directory.clock,
         .tombstone_ms = topic->options.tombstone_ms,
         .retention_ms = retention_of(topic),
         .keeps_tombstones = partition->has_skipped,
         .to = UINT64_MAX,
         .due_ms = UINT64_MAX,
     };
+    now_ms = spool_aging_time_ms(spool, now_ms, topic->options.tombstone_ms);
     if (now_ms >= partition->horizon_ms &&
         now_ms - partition->horizon_ms >= topic->options.tombstone_ms)
         compaction->rewrite.expired_offset = partition->horizon_offset;
@@ -185,7 +187,8 @@ static bool is_protected(const struct spool *spool, const struct batch *batch)
 {
     const struct compaction *compaction = &spool->compaction;
     const struct partition *partition = compaction->partition;
-    uint64_t next = (uint64_t)batch_next_offset(batch), now_ms = compaction->rewrite.now_ms;
+    uint64_t next = (uint64_t)batch_next_offset(batch);
+    uint64_t now_ms = spool_aging_time_ms(spool, compaction->rewrite.now_ms, compaction->lag_ms);
     uint64_t time_ms =
         segment_at(spool, partition, find_segment(spool, partition, next - 1))->newest_ms;
     if (batch->max_timestamp_ms > 0)

@@ -16,6 +16,7 @@ uint32_t compaction_count_cleanable(const struct spool *spool, const struct part
 {
     uint64_t lag_ms = partition->topic->settings.compaction_lag_min_ms;
     uint32_t count = 0;
+    now_ms = spool_aging_time_ms(spool, now_ms, lag_ms);
     while (count + 1 < partition->segment_count &&
            !segment_is_held(segment_at(spool, partition, count)) &&
            age_ms(segment_at(spool, partition, count), now_ms) >= lag_ms)

@@ -230,6 +230,8 @@ static enum error apply_partition(struct directory *directory, const struct entr
         return ERROR_INVALID;
     partition->first_offset = entry->first_offset;
     partition->next_offset = entry->next_offset;
+    if (entry->entry.size >= DIRECTORY_CLOCK_SIZE)
+        memcpy(&directory->clock, entry + 1, sizeof(directory->clock));
     return ERROR_NONE;
 }
 
@@ -664,8 +666,8 @@ enum error directory_apply(struct directory *directory, const struct entry *entr
     }
 }
 
-static void describe_partition(const struct directory *directory, uint32_t number,
-                               struct description *to)
+static void tell_partition(const struct directory *directory, uint32_t number, struct span rest,
+                           struct description *to)
 {
     const struct partition *partition = &directory->partitions[number];
     struct entry_partition entry = {
@@ -676,7 +678,22 @@ static void describe_partition(const struct directory *directory, uint32_t numbe
         .first_offset = partition->first_offset,
         .next_offset = partition->next_offset,
     };
-    to->tell(to, &entry.entry, NULL, 0);
+    to->tell(to, &entry.entry, rest.data, (uint32_t)rest.size);
+}
+
+void directory_describe_clock(const struct directory *directory, struct description *to)
+{
+    for (uint32_t i = 0; i < directory->partition_max; i++)
+        if (directory->partitions[i].topic)
+            return tell_partition(directory, i,
+                                  span_of(&directory->clock, sizeof(directory->clock)), to);
+}
+
+static void describe_partition(const struct directory *directory, uint32_t number,
+                               struct description *to)
+{
+    const struct partition *partition = &directory->partitions[number];
+    tell_partition(directory, number, span_of(NULL, 0), to);
     for (uint32_t i = 0; i < partition->segment_count; i++) {
         const struct segment *segment = &directory->segments[partition_segment(partition, i)];
         struct entry_segment one = {

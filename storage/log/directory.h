@@ -103,6 +103,7 @@ struct directory {
     uint32_t populated_count; // partitions that have a segment
     uint32_t spare_count;     // sum of the partitions' `spare_count`
     uint64_t topic_bytes;     // sum of topic_described_size()
+    struct clock_history clock;
 };
 
 // ERROR_NO_MEMORY.
@@ -122,6 +123,10 @@ struct description {
 
 // Tells all of it: a directory to which that is applied is the same.
 void directory_describe(const struct directory *directory, struct description *to);
+
+// Tells `clock` after that, unless there is no partition.
+#define DIRECTORY_CLOCK_SIZE (sizeof(struct entry_partition) + sizeof(struct clock_history))
+void directory_describe_clock(const struct directory *directory, struct description *to);
 
 // After the last entry of the container's own: from now on, segments are taken and become free.
 void directory_find_free(struct directory *directory);

@@ -107,6 +107,20 @@ struct entry_partition {
     uint64_t next_offset;
 };
 
+#define FORMAT_CLOCK_STEPS 4U
+
+struct clock_step {
+    uint64_t size_ms, age_ms;
+};
+
+// What the wall clock has done (aging.c). A snapshot ends by repeating an `entry_partition`, which
+// this follows. Releases up to 0.5.0 ignore it.
+struct clock_history {
+    uint64_t time_ms;                            // the last reading, or 0
+    uint64_t left_ms;                            // the time before the last large step back
+    struct clock_step steps[FORMAT_CLOCK_STEPS]; // forward; the newest is first
+};
+
 // A segment that is a partition's newest from now on, or as it is.
 struct entry_segment {
     struct entry entry;

@@ -258,6 +258,7 @@ void spool_seal(struct spool *spool)
 
 void spool_stop(struct spool *spool)
 {
+    spool->snapshots.is_wanted |= spool->follows_clock; // the downtime begins now
     for (spool_seal(spool); !spool->failed; spool_seal(spool)) {
         if (is_idle(spool) && !snapshot_catch_up(spool))
             return;

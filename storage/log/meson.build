@@ -1,5 +1,6 @@
 spool_lib = static_library('spool',
   'aborted.c',
+  'aging.c',
   'arena.c',
   'check.c',
   'compact.c',

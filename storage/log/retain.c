@@ -5,9 +5,11 @@
 #define PARTITIONS_A_CALL 16384u // less than a millisecond
 #define DROPS_PER_CALL    32u    // each looks at all partitions
 
-static bool has_expired(const struct partition *partition, uint64_t time_ms, uint64_t now_ms)
+static bool has_expired(const struct spool *spool, const struct partition *partition,
+                        uint64_t time_ms, uint64_t now_ms)
 {
     const struct entry_topic *options = &partition->topic->options;
+    now_ms = spool_aging_time_ms(spool, now_ms, options->retention_ms);
     return (!options->compacted || options->expires) && time_ms < now_ms &&
            now_ms - time_ms > options->retention_ms;
 }
@@ -19,7 +21,7 @@ bool retention_is_due(const struct spool *spool, const struct partition *partiti
     bool is_newest = partition->segment_count == 1;
     if (options->compacted && !options->expires)
         return false; // the last record of a key is kept for ever
-    if (has_expired(partition, oldest->newest_ms, now_ms))
+    if (has_expired(spool, partition, oldest->newest_ms, now_ms))
         return true;
     return !is_newest && partition->size - oldest->used >= options->retention_bytes;
 }
@@ -97,7 +99,7 @@ static void drop_oldest(struct spool *spool)
 static void expire_without_roll(struct spool *spool, struct partition *partition, uint64_t now_ms)
 {
     if (partition->expiry_offset > partition->first_offset &&
-        has_expired(partition, partition->expiry_ms, now_ms) &&
+        has_expired(spool, partition, partition->expiry_ms, now_ms) &&
         !partition_is_held_before(partition, partition->expiry_offset))
         spool_forget_before(spool, partition, partition->expiry_offset,
                             NULL); // or at the next call
@@ -119,22 +121,6 @@ static void retain(struct spool *spool, struct partition *partition, uint64_t no
     // max.compaction.lag.ms also holds for a partition that gets no more records.
     roll_if_due(spool, partition, topic_limits_lag(partition->topic) ? now_ms : 0);
     expire_without_roll(spool, partition, now_ms);
-}
-
-void spool_redate(struct spool *spool, uint64_t now_ms)
-{
-    struct directory *directory = &spool->directory;
-    for (uint32_t i = 0; i < directory->partition_max; i++) {
-        struct partition *partition = &directory->partitions[i];
-        for (uint32_t j = 0; j < partition->segment_count; j++) {
-            struct segment *segment = &directory->segments[partition_segment(partition, j)];
-            if (!segment->unsure || segment->newest_ms >= now_ms)
-                continue;
-            segment->newest_ms = now_ms;
-            partition->expiry_ms = MAX(partition->expiry_ms, now_ms);
-            spool->snapshots.is_wanted = true;
-        }
-    }
 }
 
 void spool_retain(struct spool *spool, uint64_t now_ms)

@@ -30,8 +30,9 @@ static bool is_endless(const struct rewrite *rewrite)
 static bool is_expired(const struct rewrite *rewrite, const struct batch *batch)
 {
     uint64_t time_ms = (uint64_t)batch->max_timestamp_ms;
-    return batch->max_timestamp_ms > 0 && time_ms < rewrite->now_ms &&
-           rewrite->now_ms - time_ms > rewrite->retention_ms && !rewrite->keeps_tombstones &&
+    uint64_t now_ms = aging_time_ms(rewrite->clock, rewrite->now_ms, rewrite->retention_ms);
+    return batch->max_timestamp_ms > 0 && time_ms < now_ms &&
+           now_ms - time_ms > rewrite->retention_ms && !rewrite->keeps_tombstones &&
            (uint64_t)batch_next_offset(batch) <= rewrite->until;
 }
 
@@ -47,8 +48,10 @@ static bool is_kept(const struct rewrite *rewrite, const struct batch *batch,
         return false;
     return record->value.data || rewrite->keeps_tombstones || offset >= rewrite->until ||
            is_endless(rewrite) ||
-           (has_horizon(batch) ? (uint64_t)batch->base_timestamp_ms > rewrite->now_ms
-                               : offset >= rewrite->expired_offset);
+           (has_horizon(batch)
+                ? (uint64_t)batch->base_timestamp_ms >
+                      aging_time_ms(rewrite->clock, rewrite->now_ms, rewrite->tombstone_ms)
+                : offset >= rewrite->expired_offset);
 }
 
 static enum error look_at(const struct rewrite *rewrite, const struct batch *batch,

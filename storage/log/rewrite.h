@@ -5,6 +5,7 @@
 #include "storage/log/keys.h"
 #include "storage/record/batch.h"
 
+struct clock_history;
 struct extent;
 struct spool;
 
@@ -17,6 +18,7 @@ enum rewrite_mode {
 // What is left out: records whose key is there again, and tombstones that were kept long enough.
 struct rewrite {
     const struct keys *keys;
+    const struct clock_history *clock; // borrowed
     enum rewrite_mode mode;
     uint64_t until;          // an offset: tombstones behind it stay
     uint64_t now_ms;         // since 1970

@@ -43,6 +43,9 @@ uint32_t snapshot_describe(struct spool *spool, uint64_t position)
     };
     find_settled(spool);
     directory_describe(&spool->directory, &writer.description);
+    if (spool->directory.clock.time_ms > 0 &&
+        writer.used + DIRECTORY_CLOCK_SIZE <= spool->layout.snapshot_size)
+        directory_describe_clock(&spool->directory, &writer.description);
     return frame_close(spool, writer.memory, writer.used, position);
 }
 

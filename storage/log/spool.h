@@ -224,9 +224,13 @@ struct spool_offsets spool_offsets(const struct partition *partition);
 // room look again: for once a second. `now_ms` since 1970.
 void spool_retain(struct spool *spool, uint64_t now_ms);
 
-// Call it after the clock has stepped forward. Records that seemed to be dated ahead got the time
-// of their arrival, which was then too early. Their age starts again.
-void spool_redate(struct spool *spool, uint64_t now_ms);
+// Notes steps of the wall clock. Call it after spool_open(), and with each reading of the clock for
+// spool_retain() and spool_compact().
+void spool_follow_clock(struct spool *spool, uint64_t now_ms, uint64_t monotonic_ms);
+
+// Returns the time by which to judge whether something is older than `limit_ms`. It is `now_ms`
+// without the forward steps of that period.
+uint64_t spool_aging_time_ms(const struct spool *spool, uint64_t now_ms, uint64_t limit_ms);
 
 // Returns true if spool_retain() should be called now, to drop a segment.
 bool spool_awaits_retention(const struct spool *spool);

@@ -143,6 +143,8 @@ struct spool {
     struct spool_defaults defaults;
     uint32_t retained;    // the partition at which spool_retain() goes on
     uint32_t free_wanted; // segments, by space_demand()
+    bool follows_clock;   // spool_follow_clock() has been called,
+    uint64_t followed_ms; // last at this monotonic time
     enum error failed;    // of the disk: nothing is written any more
     struct read_cache read_cache;
 };
@@ -200,6 +202,9 @@ static inline uint64_t segment_index_offset(const struct superblock *layout, uin
 {
     return segment_offset(layout, segment + 1) - DEVICE_BLOCK;
 }
+
+// aging.c: as spool_aging_time_ms().
+uint64_t aging_time_ms(const struct clock_history *clock, uint64_t now_ms, uint64_t limit_ms);
 
 // layout.c
 enum error layout_make(uint64_t size, const struct spool_options *options,

@@ -26,7 +26,7 @@ static void start_broker(struct broker_rig *rig)
                                            .path = span_of_string("/dev/log-disk"),
                                            .node = RIG_NODE,
                                            .port = 9092,
-                                           .unix_ms = RIG_NOW_MS,
+                                           .unix_ms = rig->start_ms,
                                            .partitions = 1};
     rig->now_ns = 0;
     timer_wheel_init(&rig->timers, NANOSECONDS_PER_MILLISECOND, 0);
@@ -39,6 +39,7 @@ int rig_setup(void **state)
     const struct spool_topic topic = broker_topic_defaults(span_of_string("t"), 1);
     small_log_open(&rig.log, DISK_SIZE, &topic);
     rig.principal = NULL;
+    rig.start_ms = RIG_NOW_MS;
     rig.fetch_cursor = 0;
     start_broker(&rig);
     *state = &rig;

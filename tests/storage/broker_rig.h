@@ -14,6 +14,7 @@ struct broker_rig {
     struct timer_wheel timers;
     struct broker *broker;
     struct principal *principal; // of the requests; NULL: all rights
+    int64_t start_ms;            // the broker's clock after the next restart
     uint64_t now_ns;
     uint64_t waited_ms;    // for the last response
     uint32_t fetch_cursor; // for the next requests

@@ -8,6 +8,7 @@ small_log_dep = declare_dependency(link_with: small_log_lib, dependencies: [disk
 # A row has the modules that the test covers.
 shared = {
   'admin': 'storage/kafka',
+  'aging': 'storage/log storage/kafka',
   'bad_sector': 'storage/log',
   'compact': 'storage/log',
   'durability': 'storage/log',

@@ -161,28 +161,6 @@ static void what_is_dated_ahead_is_as_old_as_it_is_here(void **state)
     small_log_close(&log);
 }
 
-static void a_clock_that_was_behind_ages_no_record(void **state)
-{
-    const struct spool_topic brief = {.retention_ms = 1000, .retention_bytes = UINT64_MAX};
-    const uint64_t year_ms = UINT64_C(365) * 24 * 3600 * 1000;
-    struct record record = {.timestamp_ms = (int64_t)year_ms, .value = span_of("v", 1)};
-    struct small_log log;
-    small_log_open(&log, DISK_SIZE, &brief);
-    small_log_append(&log, &record, 1, COMPRESSION_NONE);
-    small_log_settle(&log);
-    spool_redate(log.spool, year_ms);
-    spool_seal(log.spool);
-    small_log_settle(&log);
-    small_log_restart(&log, true);
-    for (uint64_t age_ms = 1000; age_ms <= 1001; age_ms++) {
-        spool_retain(log.spool, year_ms + age_ms);
-        small_log_settle(&log);
-        spool_retain(log.spool, year_ms + age_ms);
-        assert_int_equal(spool_offsets(small_log_partition(&log)).first, age_ms > 1000);
-    }
-    small_log_close(&log);
-}
-
 static void a_slow_reader_does_not_hold_back_retention(void **state)
 {
     const struct spool_topic small = {.retention_ms = UINT64_MAX, .retention_bytes = 1};
@@ -507,7 +485,6 @@ int main(void)
         cmocka_unit_test(a_slow_snapshot_does_not_stop_the_journal),
         cmocka_unit_test(nobody_waits_for_more_memory_than_there_is),
         cmocka_unit_test(what_is_kept_for_ever_does_not_become_too_old),
-        cmocka_unit_test(a_clock_that_was_behind_ages_no_record),
         cmocka_unit_test(what_is_dated_ahead_is_as_old_as_it_is_here),
         cmocka_unit_test(a_slow_reader_does_not_hold_back_retention),
         cmocka_unit_test(a_producer_waits_until_memory_is_given_back),
