@@ -16,7 +16,7 @@ enum error ipc_server_inherit(int fd, const char *path, const struct ipc_method 
 // Sets whether ipc_server_close() removes the socket's file.
 void ipc_server_own_path(struct ipc_server *server, bool owns);
 
-// Disconnects the clients that have no request in progress.
+// Disconnects the clients that are between two requests.
 void ipc_server_close_idle(struct ipc_server *server);
 
 // Takes a connected, non-blocking socket as a client.

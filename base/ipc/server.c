@@ -34,7 +34,8 @@ struct ipc_peer {
     uint8_t *reply; // owned; NULL: none is going out
     size_t reply_size;
     size_t reply_sent;
-    int reply_fd;   // owned; goes with the reply's first bytes; -1: none
+    int reply_fd; // owned; goes with the reply's first bytes; -1: none
+    bool has_asked;
     bool closing;   // after the reply
     bool postponed; // `request` is whole and waits for ipc_server_resume(); not in the epoll
 };
@@ -250,6 +251,7 @@ static bool ipc_peer_reply(struct ipc_peer *peer, struct ipc_reply *reply)
     free(peer->request);
     peer->request = NULL;
     peer->request_have = 0;
+    peer->has_asked = true;
     peer->reply = ipc_reply_frame(reply, &peer->reply_size);
     peer->reply_sent = 0;
     if (!peer->reply)
@@ -456,7 +458,7 @@ static void ipc_server_close_stalled(struct ipc_server *server, uint64_t now_ns)
 void ipc_server_close_idle(struct ipc_server *server)
 {
     for (size_t i = 0; i < IPC_CLIENTS_MAX; i++) {
-        if (server->peers[i].fd >= 0 && !ipc_peer_is_busy(&server->peers[i]))
+        if (server->peers[i].has_asked && !ipc_peer_is_busy(&server->peers[i]))
             ipc_peer_close(&server->peers[i]);
     }
 }

@@ -308,13 +308,13 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The log of {{ $labels.instance }} refuses writes."
-          description: Its disk has failed. Repair it, then restart the data plane.
+          description: Its disk has failed. The data plane's log names the error.
       - alert: WeirLogUnavailable
         expr: weir_log_unavailable > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} runs without its log since an upgrade."
+          summary: "{{ $labels.instance }} runs without its log."
           description: Run `weirctl show status`.
       - alert: WeirLogAlmostFull
         expr: weir_log_disk_used_bytes / weir_log_disk_bytes > 0.9

@@ -50,7 +50,7 @@ enum log_cut {
     X(LOG_DISK_USED, true, "weir_log_disk_used_bytes", STATS_GAUGE, 1,                             \
       "Disk space in segments that cannot be dropped.")                                            \
     X(LOG_FAILED, true, "weir_log_failed", STATS_GAUGE, 1,                                         \
-      "1 if the disk has failed; writes are then refused until a restart.")                        \
+      "1 if the disk has failed; writes are refused until it works again.")                        \
     X(LOG_ROTTEN, true, "weir_log_rotten_bytes_total", STATS_COUNTER, 1,                           \
       "Corrupt bytes found in stored data, counted each time they are read.")                      \
     X(LOG_SCRUBBED, true, "weir_log_scrubbed_bytes_total", STATS_COUNTER, 1,                       \

@@ -71,10 +71,12 @@ struct log_worker {
     _Atomic bool is_locked_out; // writer: the log's thread; that wait has been long
     _Atomic bool stop;          // writer: the main thread
     _Atomic(struct look *)
-        wanted;             // by the main thread, whose it is again when it is taken off here
-    struct mailbox *guests; // by the main thread: sockets of connections to take in
-    _Atomic bool full;      // writer: the log's thread; it has no room for another client
-    enum error error;       // of starting
+        wanted;                // by the main thread, whose it is again when it is taken off here
+    struct mailbox *guests;    // by the main thread: sockets of connections to take in
+    _Atomic bool full;         // writer: the log's thread; it has no room for another client
+    _Atomic bool needs_reopen; // writer: the log's thread
+    bool must_exist;
+    enum error error; // of starting
     char why[ERRBUF_SIZE];
     int fd; // that listens
     struct transport *transport;
@@ -203,6 +205,7 @@ static enum error open_log(struct log_worker *worker)
     const struct config_log *config = &worker->config->log;
     const struct device_options on = {.path = config->path,
                                       .size = config->size_bytes,
+                                      .must_exist = worker->must_exist,
                                       .commit_times = worker->counters.slots[LOG_FLUSH]};
     const struct spool_options options = {.memory = config->memory_bytes,
                                           .scrub_rate = SCRUB_BYTES,
@@ -384,6 +387,7 @@ static void maintain(struct log_worker *worker)
     struct spool *spool = worker->spool;
     uint64_t time_ms = follow_clock(worker), now_ns = clock_monotonic_ns();
     spool_check_device(spool);
+    device_retry(worker->device, spool_has_failed(spool));
     if (transfer_hold(worker->transfer))
         spool_retain(spool, time_ms);
     spool_scrub(spool, now_ns / NANOSECONDS_PER_MILLISECOND);
@@ -474,6 +478,8 @@ static void *run(void *argument)
         uint64_t now_ns = transport_now_ns(worker->transport);
         transport_turn(worker->transport, now_ns + sleep_ns);
         uint64_t after_ns = transport_now_ns(worker->transport);
+        if (worker->device->has_recovered)
+            worker->needs_reopen = true;
         sleep_ns = run_transfer(worker);
         if (after_ns / MAINTAIN_NS != now_ns / MAINTAIN_NS) {
             maintain(worker);
@@ -564,13 +570,14 @@ static void free_worker(struct log_worker *worker)
     free(worker);
 }
 
-enum error log_worker_open(const struct config *config, int fd, struct log_worker **worker,
-                           char *why)
+enum error log_worker_open(const struct config *config, int fd, bool must_exist,
+                           struct log_worker **worker, char *why)
 {
     struct log_worker *made = calloc(1, sizeof(*made));
     if (!made)
         return error_explain(why, ERRBUF_SIZE, ERROR_NO_MEMORY, "log: out of memory");
     made->config = config;
+    made->must_exist = must_exist;
     made->rules = config_hold(config);
     enum error error = start(made, fd);
     if (error) {
@@ -615,7 +622,7 @@ enum error log_worker_create(const struct config *config, int fd, struct log_wor
                              char *why)
 {
     struct log_worker *opening = NULL;
-    enum error error = log_worker_open(config, fd, &opening, why);
+    enum error error = log_worker_open(config, fd, false, &opening, why);
     if (!opening)
         return error;
     await_open(opening);
@@ -630,6 +637,11 @@ enum error log_worker_create(const struct config *config, int fd, struct log_wor
 const struct stats_reader *log_worker_stats(const struct log_worker *worker)
 {
     return worker->reader;
+}
+
+bool log_worker_needs_reopen(const struct log_worker *worker)
+{
+    return worker->needs_reopen;
 }
 
 int log_worker_socket(const struct log_worker *worker)

@@ -20,13 +20,17 @@ enum error log_worker_create(const struct config *config, int fd, struct log_wor
 
 // The same in two steps, which do not wait for the disk. The second returns ERROR_EMPTY while the
 // log is being opened. After another error of that step, close and destroy the worker.
-enum error log_worker_open(const struct config *config, int fd, struct log_worker **worker,
-                           char *why);
+enum error log_worker_open(const struct config *config, int fd, bool must_exist,
+                           struct log_worker **worker, char *why);
 enum error log_worker_poll_open(struct log_worker *worker, char *why);
 // Waits between those steps. Returns false if the disk has stalled, or another process keeps the
 // log. The open then continues, and waits for that process until it is cancelled.
 bool log_worker_await_open(struct log_worker *worker);
 void log_worker_cancel_open(struct log_worker *worker);
+
+// Returns true if the log has failed, and its disk works again. The log serves reads until it is
+// closed. Only the recovery of a new worker can tell what the disk holds.
+bool log_worker_needs_reopen(const struct log_worker *worker);
 
 // Returns the listening socket, which is borrowed.
 int log_worker_socket(const struct log_worker *worker);

@@ -39,6 +39,7 @@ struct device_operation {
     struct ring_operation waits;
     struct device *device;
     uint32_t size;
+    uint64_t offset;   // of a write; otherwise UINT64_MAX
     uint64_t began_ns; // of a commit
 };
 
@@ -55,6 +56,7 @@ struct device {
     // written once from end to end while its first part is in use. Nothing is written above it.
     uint64_t ready;
     enum device_commit commit;
+    bool has_recovered; // see device_retry()
 };
 
 enum device_fill {
@@ -69,13 +71,14 @@ struct device_contents {
     enum device_fill fill;
 };
 
-// `extend`, `prepare` and `is_intact` are NULL for a device that has a fixed size and is always
-// ready. `read_on` is NULL for a device that uses no ring, and `release` for one that has no lock.
+// `extend`, `prepare`, `is_intact` and `retry` are NULL for a device that has a fixed size and is
+// always ready. `read_on` is NULL for one that uses no ring, and `release` for one without a lock.
 struct device_calls {
     void (*inspect)(struct device *device, struct device_contents *contents);
     void (*extend)(struct device *device);
     enum error (*prepare)(struct device *device, uint64_t used, uint64_t needed, char *why);
     bool (*is_intact)(struct device *device);
+    void (*retry)(struct device *device, bool probes);
     void (*read)(struct device *device, uint64_t offset, void *memory, uint32_t size,
                  struct device_operation *operation);
     void (*read_on)(struct device *device, struct ring *ring, uint64_t offset, void *memory,
@@ -92,8 +95,9 @@ struct device_calls {
 
 struct device_options {
     const char *path;
-    uint64_t size;  // bytes of a file; 0: an existing file's size, or DEVICE_SIZE_DEFAULT
-    bool read_only; // nothing is made, and nothing written
+    uint64_t size;   // bytes of a file; 0: an existing file's size, or DEVICE_SIZE_DEFAULT
+    bool read_only;  // nothing is made, and nothing written
+    bool must_exist; // a missing or empty file is an error
     // The device holds the cache, not the log. A file is then only allocated, and not filled with
     // zeros. It may shrink. The caller reports errors.
     bool for_cache;
@@ -130,11 +134,21 @@ static inline enum error device_prepare(struct device *device, uint64_t used, ui
     return device->calls->prepare ? device->calls->prepare(device, used, needed, why) : ERROR_NONE;
 }
 
-// Returns false, and logs why, if another program has deleted or truncated the file. Writes to such
-// a file still succeed, but the next start would not find them.
+// Returns false, and logs why, if writes may succeed although the next start would not find them:
+// another program has deleted or truncated the file, or one of the device's own flushes has failed.
 static inline bool device_is_intact(struct device *device)
 {
     return !device->calls->is_intact || device->calls->is_intact(device);
+}
+
+// Call it once a second. It resumes the filling of a new file after a failed write. A caller that
+// has stopped writing after a failure sets `probes`: the device then tests the disk in the
+// background, changes no data, and sets `has_recovered` on success. Writes from before the failure
+// may still be lost.
+static inline void device_retry(struct device *device, bool probes)
+{
+    if (device->calls->retry)
+        device->calls->retry(device, probes);
 }
 
 // Makes the device read-only. Another process can open it once the reads in flight have ended. No

@@ -18,6 +18,7 @@
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "base/os/monitor_client.h"
+#include "base/os/pages.h"
 #include "base/os/shortage.h"
 #include "base/os/write_error.h"
 #include "base/stats/histogram.h"
@@ -44,8 +45,15 @@ struct file {
     uint32_t under_way;     // operations
     uint64_t *commit_times; // as in the options
     struct device_operation prepare;
-    uint64_t prepared; // written, but not flushed yet
+    uint64_t prepared;       // written, but not flushed yet
+    bool is_prepare_stalled; // by a failed write
+    bool is_unsound; // a flush for `prepare` has failed, and the log's writes may be lost with it
     bool closing;
+    bool has_failed;       // a write or a flush, and no probe has succeeded since
+    uint64_t probe_offset; // of the write that has failed, or else of the last one
+    uint32_t probe_size;
+    struct device_operation probe;
+    struct device_write probe_write; // its memory is owned, and NULL while no probe runs
 };
 
 static enum error error_of(int32_t result, uint32_t size)
@@ -55,6 +63,20 @@ static enum error error_of(int32_t result, uint32_t size)
     return result == -ENOSPC || result == -EDQUOT ? ERROR_FULL : ERROR_DEVICE;
 }
 
+static void note_result(struct file *file, const struct device_operation *operation,
+                        bool has_failed)
+{
+    const bool is_write = operation->offset != UINT64_MAX && operation->size > 0;
+    if (is_write ? operation == &file->prepare : operation->size > 0)
+        return;
+    if (is_write && (has_failed || !file->has_failed)) {
+        file->probe_offset = operation->offset;
+        file->probe_size = operation->size < ZEROS_SIZE ? operation->size : ZEROS_SIZE;
+    }
+    file->has_failed |= has_failed;
+    file->device.has_recovered &= !has_failed;
+}
+
 static void finished(struct ring_operation *waits, int32_t result, uint32_t flags)
 {
     struct device_operation *operation =
@@ -62,12 +84,20 @@ static void finished(struct ring_operation *waits, int32_t result, uint32_t flag
     static struct log_limit limit = LOG_LIMIT(3, 60ull * NANOSECONDS_PER_SECOND);
     struct file *file = (struct file *)operation->device;
     enum error error = error_of(result, operation->size);
+    file->under_way--;
+    if (operation == &file->probe)
+        return operation->done(operation, error);
+    note_result(file, operation, error);
+    const char *shortfall = operation->offset == UINT64_MAX
+                                ? "short read"
+                                : "short write: the disk is full or has shrunk";
     if (error && !file->for_cache)
         log_limited(&limit, LOG_ERROR, "log: I/O error", LOG_STRING("path", file->path),
-                    LOG_STRING("error", result < 0 ? strerror(-result) : "short read or write"));
+                    LOG_STRING("error", result < 0 ? strerror(-result) : shortfall));
     else if (error)
         shortage_report("use the cache's disk", -result);
-    file->under_way--;
+    if (!error && file->is_unsound && operation->size == 0)
+        error = ERROR_DEVICE;
     operation->done(operation, error);
 }
 
@@ -76,6 +106,7 @@ static struct ring_operation *start(struct file *file, struct device_operation *
 {
     operation->device = &file->device;
     operation->size = size;
+    operation->offset = UINT64_MAX;
     operation->waits.done = finished;
     file->under_way++;
     return &operation->waits;
@@ -120,6 +151,7 @@ static void start_write(struct file *file, const struct device_write *write, boo
     check_range(&file->device, write->offset, write->size);
     ring_write(file->ring, file->fd, write->offset, write->memory, write->size, lasting,
                start(file, operation, write->size));
+    operation->offset = write->offset;
 }
 
 static void file_write(struct device *device, const struct device_write *write, bool awaited,
@@ -142,6 +174,7 @@ static void committed(struct ring_operation *waits, int32_t result, uint32_t fla
     struct file *file = (struct file *)operation->device;
     if (file->device.commit == DEVICE_FLUSHES && operation->size > 0 &&
         !error_of(result, operation->size)) {
+        note_result(file, operation, false);
         operation->size = 0;
         ring_flush(file->ring, file->fd, waits);
         return;
@@ -181,17 +214,12 @@ static void file_close(struct device *device)
 
 static void prepare_more(struct file *file);
 
-static void prepare_failed(const struct file *file, enum error error)
-{
-    log_error("log: cannot initialize the rest of the file: that part stays unused",
-              LOG_UINT("ready_bytes", file->device.ready), LOG_STRING("error", error_text(error)));
-}
-
 static void prepare_flushed(struct device_operation *operation, enum error error)
 {
     struct file *file = (struct file *)operation->device;
+    file->is_unsound = error;
     if (error)
-        return prepare_failed(file, error);
+        return;
     file->device.ready = file->prepared;
     prepare_more(file);
 }
@@ -199,8 +227,9 @@ static void prepare_flushed(struct device_operation *operation, enum error error
 static void prepare_wrote(struct device_operation *operation, enum error error)
 {
     struct file *file = (struct file *)operation->device;
+    file->is_prepare_stalled = error;
     if (error)
-        return prepare_failed(file, error);
+        return;
     file->prepared += operation->size;
     if (file->prepared < file->device.size && file->prepared - file->device.ready < PREPARED_STEP)
         prepare_more(file);
@@ -221,6 +250,58 @@ static void prepare_more(struct file *file)
                                        .memory = zeros,
                                        .size = left < ZEROS_SIZE ? (uint32_t)left : ZEROS_SIZE},
                 false, &file->prepare);
+}
+
+static void probe_ended(struct device_operation *operation, enum error error)
+{
+    struct file *file = (struct file *)operation->device;
+    pages_unmap((void *)(uintptr_t)file->probe_write.memory, ZEROS_SIZE);
+    file->probe_write.memory = NULL;
+    file->has_failed = error;
+    file->device.has_recovered = !error;
+}
+
+static void probe_wrote(struct device_operation *operation, enum error error)
+{
+    if (error)
+        return probe_ended(operation, error);
+    operation->done = probe_ended;
+    file_flush(operation->device, operation);
+}
+
+static void probe_read(struct device_operation *operation, enum error error)
+{
+    struct file *file = (struct file *)operation->device;
+    if (error)
+        return probe_ended(operation, error);
+    operation->done = probe_wrote;
+    start_write(file, &file->probe_write, false, operation);
+}
+
+// Returns true if opening the path again would give this file, with all its bytes.
+static bool is_at_path(const struct file *file)
+{
+    struct stat own, named;
+    return fstat(file->fd, &own) == 0 && privileged_stat(file->path, &named) == 0 &&
+           own.st_dev == named.st_dev && own.st_ino == named.st_ino &&
+           (file->is_disk || (uint64_t)own.st_size >= file->device.size);
+}
+
+// The probe reads the blocks of the failed write, writes them back, and flushes.
+static void file_retry(struct device *device, bool probes)
+{
+    struct file *file = (struct file *)device;
+    void *memory;
+    if (file->is_prepare_stalled) {
+        file->is_prepare_stalled = false;
+        prepare_more(file);
+    }
+    if (!probes || !file->has_failed || file->probe_write.memory || file->probe_size == 0 ||
+        !is_at_path(file) || pages_map(ZEROS_SIZE, &memory))
+        return;
+    file->probe_write = (struct device_write){file->probe_offset, memory, file->probe_size};
+    file->probe.done = probe_read;
+    file_read(device, file->probe_offset, memory, file->probe_size, &file->probe);
 }
 
 static enum error explain_system(char *why, const char *path, const char *what)
@@ -268,7 +349,7 @@ static enum error open_path(struct file *file, const struct device_options *opti
     if (missing && errno == ENOENT && names_a_disk(path))
         return error_explain(why, ERRBUF_SIZE, ERROR_NOT_FOUND, "%s: no such block device", path);
     if (missing)
-        flags |= options->read_only ? 0 : O_CREAT;
+        flags |= options->read_only || options->must_exist ? 0 : O_CREAT;
     else if (S_ISBLK(found.st_mode))
         flags |= O_EXCL;
     else if (!S_ISREG(found.st_mode))
@@ -354,7 +435,7 @@ static enum error find_size(struct file *file, const struct device_options *opti
     if (disk && ioctl(file->fd, BLKGETSIZE64, &size) < 0)
         return explain_system(why, options->path, "cannot read the size");
     file->device.size = size / DEVICE_BLOCK * DEVICE_BLOCK;
-    if (size == 0 && (disk || options->read_only))
+    if (size == 0 && (disk || options->read_only || options->must_exist))
         return error_explain(why, ERRBUF_SIZE, ERROR_NOT_FOUND, "%s: is empty (0 bytes)",
                              options->path);
     return size == 0 ? make_file(file, why) : ERROR_NONE;
@@ -478,6 +559,8 @@ static bool file_is_intact(struct device *device)
 {
     const struct file *file = (const struct file *)device;
     struct stat found;
+    if (file->is_unsound)
+        return false;
     if (file->is_disk || fstat(file->fd, &found) < 0)
         return true;
     if (file->for_cache)
@@ -503,6 +586,7 @@ static const struct device_calls file_calls = {
     .extend = file_extend,
     .prepare = file_prepare,
     .is_intact = file_is_intact,
+    .retry = file_retry,
     .read = file_read,
     .read_on = file_read_on,
     .write = file_write,

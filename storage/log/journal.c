@@ -88,7 +88,7 @@ void spool_fail(struct spool *spool, enum error error)
     if (error == ERROR_FULL)
         error = ERROR_DEVICE; // the file system's room, for which nobody is to wait
     spool->failed = error;
-    log_error("the log has failed: records are refused until a restart",
+    log_error("the log has failed: records are refused until its disk works again",
               LOG_STRING("remedy", "see the error before this one, and the kernel log"));
     for (uint32_t i = 0; i <= journal->in_flight; i++)
         waiters_call(&journal->groups[group_index(journal, i)].waiters, error);

@@ -45,7 +45,7 @@ void faults_report(const struct daemon *daemon, json_t *status, json_t *metrics)
          daemon->has_lost_monitor, NULL, PRIVILEGES_LOST "; restart weir-dataplane"},
         {"weir_state_files_unwritten", "State files that the data plane cannot bring up to date.",
          state_store_failures(state_error, sizeof(state_error)), NULL, state_error},
-        {"weir_log_unavailable", "1 while the log cannot be opened after an upgrade.",
+        {"weir_log_unavailable", "1 while the log cannot be opened again.",
          !daemon->log && daemon->log_handover.failure[0], NULL, log_failure},
         {"weir_config_last_reload_failed", "1 from a failed reload until one succeeds.",
          daemon->has_failed_reload, NULL, reload_error},

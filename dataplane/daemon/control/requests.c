@@ -45,7 +45,7 @@ static bool has_log(const struct daemon *daemon, struct ipc_reply *reply)
         return false;
     if (!daemon->log && daemon->config->log.path)
         ipc_reply_error(reply, "no-log", "see weirctl show status",
-                        "the log is not running: it could not be opened after an upgrade");
+                        "the log is not running: it has not been opened again yet");
     else if (!daemon->log)
         ipc_reply_error(reply, "no-log", "docs/topics/storage_log.md has an example",
                         "the log is not running: the configuration has no `log`");

@@ -5,6 +5,7 @@
 
 #include "base/ipc/handover.h"
 #include "base/log.h"
+#include "base/number.h"
 #include "base/os/clock.h"
 #include "base/os/file.h"
 #include "base/os/monitor_client.h"
@@ -16,13 +17,21 @@
 // The kernel releases the log's lock only after the last I/O of a killed process has ended.
 #define LOCK_WAIT_NS (5 * NANOSECONDS_PER_SECOND)
 // A healthy log closes in half of this time, which it gives to its clients and forwarders.
-#define CLOSE_WAIT_NS (15 * NANOSECONDS_PER_SECOND)
+#define CLOSE_WAIT_NS          (15 * NANOSECONDS_PER_SECOND)
+#define REOPEN_DELAY_MIN_NS    (250 * NANOSECONDS_PER_MILLISECOND)
+#define REOPEN_DELAY_MAX_NS    (30 * NANOSECONDS_PER_SECOND)
+#define RECOVERED_DELAY_MAX_NS (4 * NANOSECONDS_PER_SECOND) // if the disk has passed a probe
+
+// The last attempt to open a failed log again, and the pause after it.
+static uint64_t reopened_ns, reopen_delay_ns;
 
 static void report_failure(struct daemon *daemon, const char *why)
 {
+    if (strcmp(daemon->log_handover.failure, why) == 0)
+        return;
     (void)snprintf(daemon->log_handover.failure, ERRBUF_SIZE, "%s", why);
-    log_error("cannot open the log again after an upgrade", LOG_STRING("why", why),
-              LOG_STRING("remedy", "remove the cause, then upgrade or restart"));
+    log_error("cannot open the log again", LOG_STRING("why", why),
+              LOG_STRING("remedy", "remove the cause; Weir keeps trying"));
 }
 
 // Returns true if the predecessor could not use the log again either.
@@ -44,7 +53,7 @@ static enum error take_log_over(struct daemon *daemon, const struct takeover *ta
     struct log_worker *worker = NULL;
     enum error error = takeover_log(takeover, errbuf);
     if (!error)
-        error = log_worker_open(daemon->config, state->log_fd, &worker, errbuf);
+        error = log_worker_open(daemon->config, state->log_fd, false, &worker, errbuf);
     if (error)
         return error;
     const bool is_pending = !log_worker_await_open(worker);
@@ -62,13 +71,15 @@ static enum error take_log_over(struct daemon *daemon, const struct takeover *ta
             .phase = LOG_HANDOVER_OPENING,
             .worker = worker,
             .socket_fd = fcntl(log_worker_socket(worker), F_DUPFD_CLOEXEC, 0),
-            .is_wanted = true,
             .config_version = daemon_config_version(daemon)};
     } else {
         log_worker_destroy(worker);
         if (!is_same || !has_disk_failed(state, path, error))
             return error;
     }
+    daemon->log_handover.is_wanted = true;
+    reopened_ns = clock_monotonic_ns();
+    reopen_delay_ns = NANOSECONDS_PER_SECOND; // the predecessor still has the log's port
     report_failure(daemon, errbuf);
     return ERROR_NONE;
 }
@@ -176,6 +187,8 @@ static void end_handover(struct daemon *daemon)
 {
     fd_close(&daemon->log_handover.socket_fd);
     daemon->log_handover.phase = LOG_HANDOVER_NONE;
+    if (!daemon->log && daemon->log_handover.is_retry)
+        return;
     attach_streams(daemon);
     daemon_tell_revision(daemon);
     // A control plane then maps the statistics again, because the log has a new segment.
@@ -189,7 +202,8 @@ static void begin_opening(struct daemon *daemon)
     handover->config_version = daemon_config_version(daemon);
     if (handover->retry_until_ns == 0) {
         end_handover(daemon);
-    } else if (log_worker_open(daemon->config, handover->socket_fd, &handover->worker, errbuf)) {
+    } else if (log_worker_open(daemon->config, handover->socket_fd, true, &handover->worker,
+                               errbuf)) {
         report_failure(daemon, errbuf);
         end_handover(daemon);
     } else {
@@ -224,6 +238,7 @@ static void poll_opening(struct daemon *daemon, uint64_t now_ns)
     }
     daemon->log = handover->worker;
     handover->worker = NULL;
+    log_info("the log is open again");
     if (handover->config_version != daemon_config_version(daemon))
         catch_up(daemon);
     end_handover(daemon);
@@ -240,6 +255,38 @@ static void poll_closing(struct daemon *daemon)
     handover->phase = LOG_HANDOVER_CLOSED;
 }
 
+static bool is_reopen_due(const struct daemon *daemon, uint64_t now_ns)
+{
+    if (upgrade_is_active(daemon))
+        return false;
+    if (!daemon->log)
+        return daemon->log_handover.is_wanted && daemon->config->log.path &&
+               now_ns >= reopened_ns + reopen_delay_ns;
+    return log_worker_needs_reopen(daemon->log) &&
+           now_ns >= reopened_ns + min_u64(reopen_delay_ns, RECOVERED_DELAY_MAX_NS);
+}
+
+// Takes the steps of a failed upgrade: the log is closed, and then opened with its usual recovery.
+static void reopen_log(struct daemon *daemon, uint64_t now_ns)
+{
+    struct daemon_log_handover *handover = &daemon->log_handover;
+    error_buffer errbuf;
+    const bool is_repeated = now_ns - reopened_ns < 2 * REOPEN_DELAY_MAX_NS;
+    reopen_delay_ns = is_repeated ? min_u64(2 * reopen_delay_ns, REOPEN_DELAY_MAX_NS) : 0;
+    reopen_delay_ns = max_u64(reopen_delay_ns, REOPEN_DELAY_MIN_NS);
+    reopened_ns = now_ns;
+    if (!daemon->log) {
+        handover->phase = LOG_HANDOVER_CLOSED;
+        handover->socket_fd = -1;
+        handover->is_retry = true;
+    } else if (release_log(daemon, errbuf)) {
+        report_failure(daemon, errbuf);
+        return;
+    }
+    handover->is_wanted = true;
+    handover->retry_until_ns = now_ns + LOCK_WAIT_NS;
+}
+
 static void turn_log(struct daemon *daemon, uint64_t now_ns)
 {
     show_log_turn(daemon, now_ns);
@@ -250,6 +297,8 @@ static void turn_log(struct daemon *daemon, uint64_t now_ns)
         begin_opening(daemon);
     else if (handover->phase == LOG_HANDOVER_OPENING)
         poll_opening(daemon, now_ns);
+    else if (handover->phase == LOG_HANDOVER_NONE && is_reopen_due(daemon, now_ns))
+        reopen_log(daemon, now_ns);
 }
 
 // A successor without a log has not asked for it.

@@ -130,7 +130,7 @@ static void reply_outcome(const struct daemon *daemon, struct ipc_reply *reply)
         remedy = "the old process keeps serving, but its log is not open yet: check the log's disk";
     else if (daemon->config->log.path && !daemon->log)
         remedy = "the old process keeps serving, but could not open the log again: see its "
-                 "messages, then upgrade or restart";
+                 "messages";
     else if (upgrade->lost_cache_disk)
         remedy = "the old process keeps serving, but caches in memory only; the disk tier starts "
                  "empty at the next upgrade or restart";

@@ -32,10 +32,15 @@ enum error streams_open_access_log(const struct streams *streams, const struct c
     return access_file_open(&destination, streams->feed, kept_fd, file, why);
 }
 
-void streams_export(struct streams *streams, struct streams_handover *handover)
+static void create_spill(struct streams *streams)
 {
     if (streams->spill_fd < 0 && streams->config->stream.access_log.topic[0])
         streams->spill_fd = memfd_create("weir-access-log", MFD_CLOEXEC);
+}
+
+void streams_export(struct streams *streams, struct streams_handover *handover)
+{
+    create_spill(streams);
     listen_sockets_export(streams->sockets, handover);
     handover->spill_fd = streams->spill_fd;
     const char *path = streams->config->stream.access_log.path;
@@ -75,6 +80,7 @@ bool streams_resume_cache(struct streams *streams)
 enum error streams_detach_log(struct streams *streams, char *why)
 {
     struct feed *feed = streams->feed;
+    create_spill(streams);
     streams->feed = NULL;
     streams->spills = true;
     enum error error =

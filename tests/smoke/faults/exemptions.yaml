@@ -54,7 +54,3 @@ quiet:
 exit:
   A node leaves the cluster's quorum if its journal's disk is broken:
     - journal_files.c \w+ ring_(write|flush) EIO
-# The trial restarts the daemon, and checks everything else.
-stuck:
-  After a failed write, only the log's recovery can tell what the disk holds:
-    - device/file.c \w+ ring_(write|flush) \w+ (Produce|\w*Start|Restart|Upgrade)

@@ -152,9 +152,6 @@ class Stage(contextlib.ExitStack):
             self.node.news()
             self.evidence = self.run_with_fault(trial, broken)
             unnamed = "silent" if self.evidence else "quiet"
-            if self.injector.fired and is_exempt(kind, trial, "stuck"):
-                self.scene.daemon.stop(1)
-                self.scene.start()
             self.persist(self.scene.recover)
             self.persist(self.scene.verify)
             needs_name &= self.injector.fired > 0 and not is_exempt(kind, trial, unnamed)

@@ -1,9 +1,11 @@
 #include <fcntl.h>
 #include <linux/loop.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -75,6 +77,62 @@ static int tear_down(void **state)
     return 0;
 }
 
+// Writes from this offset on fail.
+static void limit_writes(rlim_t offset)
+{
+    struct rlimit limit;
+    assert_true(signal(SIGXFSZ, SIG_IGN) != SIG_ERR && getrlimit(RLIMIT_FSIZE, &limit) == 0);
+    limit.rlim_cur = offset < limit.rlim_max ? offset : limit.rlim_max;
+    assert_int_equal(setrlimit(RLIMIT_FSIZE, &limit), 0);
+}
+
+// Several rounds of the same operations give a probe the time to end.
+static bool recovers(struct fixture *fixture)
+{
+    const struct device_write write = {0, fixture->memory + DEVICE_BLOCK, DEVICE_BLOCK};
+    for (uint32_t i = 0; i < 16; i++) {
+        device_retry(fixture->device, true);
+        device_write(fixture->device, &write, false, &fixture->operation);
+        wait_for_call(fixture);
+        device_flush(fixture->device, &fixture->operation);
+        wait_for_call(fixture);
+    }
+    return fixture->device->has_recovered;
+}
+
+static void a_file_recovers_when_the_failed_blocks_can_be_written(void **state)
+{
+    struct fixture *fixture = *state;
+    const struct device_write write = {SIZE - DEVICE_BLOCK, fixture->memory, DEVICE_BLOCK};
+    char moved[sizeof(fixture->path) + 1];
+    (void)snprintf(moved, sizeof(moved), "%s~", fixture->path);
+    open_device(fixture, SIZE);
+    memset(fixture->memory, 'a', DEVICE_BLOCK);
+    device_commit(fixture->device, &write, &fixture->operation);
+    wait_for_call(fixture);
+    assert_false(recovers(fixture));
+
+    limit_writes(write.offset);
+    memset(fixture->memory, 'b', DEVICE_BLOCK);
+    device_commit(fixture->device, &write, &fixture->operation);
+    while (fixture->called == 0)
+        device_wait(fixture->device);
+    assert_int_equal(fixture->error, ERROR_DEVICE);
+    fixture->called = 0;
+    assert_false(recovers(fixture));
+
+    assert_int_equal(rename(fixture->path, moved), 0);
+    limit_writes(RLIM_INFINITY);
+    const bool recovers_elsewhere = recovers(fixture);
+    assert_int_equal(rename(moved, fixture->path), 0);
+    assert_false(recovers_elsewhere);
+    while (!recovers(fixture))
+        ;
+    device_read(fixture->device, write.offset, fixture->memory, DEVICE_BLOCK, &fixture->operation);
+    wait_for_call(fixture);
+    assert_int_equal(fixture->memory[0], 'a');
+}
+
 static void what_was_committed_is_there_after_opening_again(void **state)
 {
     struct fixture *fixture = *state;
@@ -132,8 +190,12 @@ static void a_large_file_is_written_once_while_it_is_in_use(void **state)
     device_close(fixture->device);
     open_device(fixture, 0);
     assert_int_equal(fixture->device->size, LARGE_SIZE);
+    // It also goes on after a failed write.
+    limit_writes(SIZE);
+    assert_false(recovers(fixture));
+    limit_writes(RLIM_INFINITY);
     while (fixture->device->ready < LARGE_SIZE)
-        device_wait(fixture->device);
+        assert_false(recovers(fixture));
     int fd = open(fixture->path, O_RDONLY | O_CLOEXEC);
     assert_int_equal(prepare_skip(fd, 0, LARGE_SIZE, PREPARE_WRITTEN), LARGE_SIZE);
     close(fd);
@@ -256,6 +318,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(what_was_committed_is_there_after_opening_again, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(a_file_recovers_when_the_failed_blocks_can_be_written,
+                                        set_up, tear_down),
         cmocka_unit_test_setup_teardown(writes_and_flushes_call_back, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_large_file_is_written_once_while_it_is_in_use, set_up,
                                         tear_down),
