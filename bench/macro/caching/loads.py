@@ -220,8 +220,7 @@ def seek_row(plan: Plan, name: str, cap: int, limited: bool) -> list[str]:
             fetched.append(sum(map(int, log.read_bytes().split())) / seeking.distinct_bytes(ranges))
         grown = rig.memory_bytes(server) - first
         if name == "nginx":
-            grown += cap if limited else sum(path.stat().st_size
-                                             for path in (rig.folder / "slices").iterdir())
+            grown += cap if limited else sum(seeking.file_sizes(rig.folder / "slices").values())
     (rig.folder / "disk").unlink(missing_ok=True)
     return [name + ", limited" * limited, " ".join(f"{ratio:.3f}" for ratio in fetched),
             " ".join(f"{ms:.0f}" for ms in cpu_ms), f"{statistics.mean(cpu_ms):.0f}",

@@ -1,12 +1,14 @@
 """Clients that read random ranges of one large file, as video players do."""
 # mypy: allow-untyped-calls
 
+import contextlib
 import http.client
 import os
 import random
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from itertools import accumulate
 from pathlib import Path
 
 from lab import LabError  # type: ignore[import]
@@ -45,18 +47,29 @@ def distinct_bytes(ranges: list[Range]) -> int:
     return count
 
 
+def file_sizes(folder: Path) -> dict[Path, int]:
+    """Returns the oldest file first. nginx may rename or delete a file at any time."""
+    found = {}
+    for path in folder.iterdir():
+        with contextlib.suppress(FileNotFoundError):
+            found[path] = path.stat()
+    return {path: found[path].st_size
+            for path in sorted(found, key=lambda path: found[path].st_mtime)}
+
+
 def drop_pages(path: Path) -> int:
-    with path.open("rb") as file:
+    with contextlib.suppress(FileNotFoundError), path.open("rb") as file:
         began = time.thread_time_ns()
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
         return time.thread_time_ns() - began
+    return 0
 
 
 def limit_page_cache(folder: Path, size: int) -> int:
     """Drops all but `size` bytes of the files from the page cache, and returns the kernel's CPU
     time for that in ns. All files are equally popular, so it does not matter which ones stay."""
-    paths = sorted(folder.iterdir(), key=lambda path: path.stat().st_mtime)
-    dropped = paths[size // paths[0].stat().st_size:]
+    sizes = file_sizes(folder)
+    dropped = [path for path, total in zip(sizes, accumulate(sizes.values())) if total > size]
     ns = sum(map(drop_pages, dropped))  # for dirty pages, this only starts the writeback
     os.sync()
     return ns + sum(map(drop_pages, dropped))
