@@ -1,13 +1,16 @@
-"""origin.py NAME ADDRESS: a server with HTTP/1.1, gRPC and TCP, on three ports from PORT.
+"""origin.py NAME ADDRESS: a server with HTTP/1.1, HTTP/2, TCP and HTTPS, on the ports from PORT.
 
 A path ends in the name of an object (content.py), and may have `/wait/SECONDS/` before it. The body
-and the cookie of a request must be the object of the same seed. The other services echo."""
+and the cookie of a request must be the object of the same seed. A response under /feed/ stays open
+after its last byte. gRPC calls, WebSockets and TCP connections are echoed."""
 
+import argparse
 import asyncio
 import contextlib
+import functools
 import re
 import socket
-import sys
+import ssl
 import time
 
 import content
@@ -15,7 +18,21 @@ from connection import READ, Connection, spawn
 from protocols import Http1, Http2
 
 PORT = 9001
-NAME, ADDRESS = sys.argv[1:3]
+
+parser = argparse.ArgumentParser()
+parser.add_argument("name")
+parser.add_argument("address")
+parser.add_argument("--tls", nargs=2, metavar=("CHAIN", "KEY"), help="also serve HTTPS")
+parser.add_argument("--large-buffers", action="store_true", help="let the kernel size them")
+ARGUMENTS = parser.parse_args()
+NAME = ARGUMENTS.name
+
+
+@functools.cache
+def tls_context():
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(*ARGUMENTS.tls)
+    return context
 
 
 async def echo(stream):
@@ -57,6 +74,14 @@ async def send_video(http, request, seed, size):
         await http.write(content.part(seed, offset, min(content.CHUNK, end - offset)))
 
 
+async def send_feed(stream, seed, size):
+    """Only for HTTP/2."""
+    await stream.send_headers({":status": 200, "x-server": NAME, "x-accel-buffering": "no"})
+    for chunk in content.chunks(seed, size):
+        await stream.write(chunk)
+    await stream.next()  # until the stream is reset
+
+
 async def respond(http, request):
     path = request[":path"].partition("?")[0]
     name = path.rpartition("/")[2]
@@ -77,6 +102,9 @@ async def respond(http, request):
         return
     if path.startswith("/video/"):
         await send_video(http, request, seed, size)
+        return
+    if path.startswith("/feed/"):
+        await send_feed(http, seed, size)
         return
     await http.send_headers({
         ":status": 200, "x-server": NAME, "x-received": received if intact else "wrong",
@@ -103,17 +131,28 @@ async def serve_http(connection):
             return None
 
 
-async def serve_call(stream):
+async def serve_stream(stream):
     with contextlib.suppress(OSError), contextlib.closing(stream):
-        await stream.read_headers()
+        request = await stream.read_headers()
+        if request.get("content-type") != "application/grpc":
+            await respond(stream, request)
+            await stream.write(b"", end=True)
+            return
         await stream.send_headers({":status": 200, "content-type": "application/grpc",
                                    "x-server": NAME})
         await echo(stream)
         await stream.send_headers({"grpc-status": 0}, end=True)
 
 
-async def serve_grpc(connection):
-    await Http2(connection, 1 << 18, serve_call).reader
+async def serve_http2(connection):
+    await Http2(connection, 1 << 18, serve_stream).reader
+
+
+async def serve_https(connection):
+    connection.socket = tls_context().wrap_socket(connection.socket, server_side=True,
+                                                  do_handshake_on_connect=False)
+    await connection.call(READ, connection.socket.do_handshake)
+    await serve_http(connection)
 
 
 async def serve_tcp(connection):
@@ -134,9 +173,11 @@ async def accept(serve, listener):
 
 async def main():
     listeners = {}
-    for port, serve in enumerate((serve_http, serve_grpc, serve_tcp), PORT):
-        sock = socket.create_server((ADDRESS, port), backlog=8192)
-        sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1 << 16)
+    services = [serve_http, serve_http2, serve_tcp, *([serve_https] if ARGUMENTS.tls else [])]
+    for port, serve in enumerate(services, PORT):
+        sock = socket.create_server((ARGUMENTS.address, port), backlog=8192)
+        if not ARGUMENTS.large_buffers:
+            sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1 << 16)
         listeners[serve] = Connection(sock)
     print("ready", flush=True)
     await asyncio.gather(*(accept(*pair) for pair in listeners.items()))
