@@ -88,6 +88,11 @@ LARGE = {"file-16m": "File of 16 MiB", "file-16m-tls": "File of 16 MiB, TLS",
          "file-16m-h2": "File of 16 MiB, HTTP/2 with TLS", "hit-1m-tls": "Hit of 1 MiB, TLS",
          "hit-1m-h2": "Hit of 1 MiB, HTTP/2 with TLS", "disk-1m-tls": "Disk hit of 1 MiB, TLS"}
 WRITERS = {"64-clients": "64 clients", "1-clients": "one client", "1-paced-client": "paced client"}
+DISTANCE = {"tls": "New TLS connection, 1 KB", "new-h3": "New HTTP/3 connection, 100 KB",
+            "download-h2": "Download of 5 MB, HTTP/2", "download-h3": "Download of 5 MB, HTTP/3",
+            "upload-h2": "Upload of 5 MB, HTTP/2", "lossy-h3": "1 MB with 2 % loss, HTTP/3",
+            "server": "Distant HTTP/2 server, 100 KB",
+            "server-quiet": "Distant HTTP/2 server, 3 MB beside two quiet streams"}
 SITES = [site("10 % new flows", "tenth_new"), site("All new flows", "new")]
 FORWARDING = [("DSR", "direct", 1024), ("IPIP", "ipip", 1024), ("GRE", "gre", 1024),
               ("GUE", "gue", 1024), ("Static NAT", "static_nat", 1024), ("NAT", "nat", 512),
@@ -177,6 +182,10 @@ SECTIONS = {
     "large": Section(["nginx"], [
         Step(CACHE + " --loads " + " ".join(LARGE), 7),
     ], {"Response": [cpu(label, load, "nginx") for load, label in LARGE.items()]}),
+    "distance": Section(["nginx", "caddy"], [
+        Step("macro/distance {build} --json={json} --rounds={rounds}", 5),
+    ], {"Round trips": [Row(label, "", "round_trips", beside(f"distance_{row}", "nginx", "Caddy"))
+                        for row, label in DISTANCE.items()]}),
     "log": Section(["fio", "nats-server"], [
         Step("macro/log {build} {directory} --json={json} --rounds={rounds} --seconds=2 --mib=1024 "
              "--loads 1-MiB-survive-a-power-cut 1-KiB-1-producer-power-cut-p99 1-KiB-64-producers "

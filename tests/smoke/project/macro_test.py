@@ -2,10 +2,12 @@
 
 import json
 import os
+import pathlib
 import re
 import runpy
 import subprocess
 import sys
+import tempfile
 import unittest
 import unittest.mock
 
@@ -16,7 +18,8 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(PROGRAMS)))
 BENCH = os.path.join(ROOT, "bench", "macro")
 sys.path[:0] = [BENCH, os.path.join(ROOT, "bench", "endtoend")]
 
-import table
+import table  # noqa: E402
+from caching import seeking  # noqa: E402
 
 
 def run_bench(name, *options):
@@ -128,6 +131,25 @@ class Cache(unittest.TestCase):
         for name in ("weir", "nginx", "varnish"):
             self.assertRegex(done.stdout, rf"(?m)^{name} +\d+\.\d +\d+\.\d ")
             self.assertRegex(done.stdout, rf"(?m)^{name} +[1-6]\d\.\d% ")
+
+    def test_a_file_may_vanish_from_a_listed_folder(self):
+        """A dangling link is listed, and then not found."""
+        with tempfile.TemporaryDirectory() as name:
+            folder = pathlib.Path(name)
+            (folder / "kept").write_bytes(b"12345")
+            (folder / "gone").symlink_to("nowhere")
+            self.assertEqual({folder / "kept": 5}, seeking.file_sizes(folder))
+            self.assertEqual(0, seeking.drop_pages(folder / "gone"))
+
+
+class Distance(unittest.TestCase):
+    def test_a_transfer_takes_at_least_its_handshakes(self):
+        least = {"tls": 3, "new-h3": 2, "server": 1}
+        done = run_bench("distance", "--rounds", "1", "--contestants", "weir", "--rows", *least)
+        self.assertEqual(0, done.returncode, done.stderr)
+        for row, round_trips in least.items():
+            self.assertGreaterEqual(float(re.search(rf"(?m)^{row} +(\S+)$", done.stdout)[1]),
+                                    round_trips)
 
 
 class Log(unittest.TestCase):
