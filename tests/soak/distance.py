@@ -52,7 +52,10 @@ COMMIT_PAUSE_SECONDS = 5
 # A connection has the mark of the rules that saw its SYN, so new rules forget it.
 FIREWALL = """flush ruleset
 table ip firewall {{
-    chain known {{ tcp flags == syn ct mark set {0}; meta l4proto tcp ct mark != {0} drop; }}
+    chain known {{
+        tcp flags == syn ct mark set {0}
+        meta l4proto tcp ct mark != {0} counter drop
+    }}
     chain in {{ type filter hook input priority 0; jump known; }}
     chain out {{ type filter hook output priority 0; jump known; }}
 }}
@@ -134,6 +137,8 @@ class Site:
 
     def stop(self):
         """The old process must exit by itself, now that its last connection has ended."""
+        if "packets 0 " in self.walled.run("nft", "list", "ruleset").stdout:
+            self.soak.fail("the firewall has dropped nothing")
         self.control.process.assert_clean_end()
         self.plane.process.wait(30)
         os.kill(self.successor, signal.SIGTERM)
