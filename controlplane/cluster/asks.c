@@ -11,6 +11,7 @@
 #include "controlplane/cluster/cluster_priv.h"
 
 #define AGAIN_MS    1000u
+#define AGAIN_TRIPS 4u    // are added: a forwarded command needs two, and a lost segment more
 #define IDENTIFY_MS 6000U // for which a command waits until the version of every node is known
 #define DRIFT_MS    2000u // by which the cluster's clock may be ahead of the leader's
 
@@ -181,9 +182,21 @@ static void rewind_clock(struct cluster *cluster)
                     LOG_UINT("step_ms", cluster_ms - real_ms));
 }
 
+// One entry serves a deadline, however long its commit takes.
+static void propose_deadline(struct cluster *cluster)
+{
+    uint64_t end_ms = machines_end_ms(cluster->machines);
+    bool is_proposed = end_ms == cluster->due_end_ms && cluster->now_ms < cluster->due_again_ms;
+    if (end_ms > clocks_stamp_ms(cluster) || is_proposed || !submit_clock(cluster, 0))
+        return;
+    cluster->due_end_ms = end_ms;
+    cluster->due_again_ms = cluster->now_ms + AGAIN_MS;
+}
+
 void asks_turn(struct cluster *cluster)
 {
     uint64_t end = cluster->ticket;
+    uint64_t again_ms = AGAIN_MS + AGAIN_TRIPS * peers_round_trip_ms(cluster->peers);
     rewind_clock(cluster);
     for (uint64_t ticket = cluster->settled; ticket < end; ticket++) {
         const struct ask *ask = ask_of(cluster, ticket);
@@ -191,12 +204,21 @@ void asks_turn(struct cluster *cluster)
             continue;
         if (cluster->now_ms >= ask->ends_ms)
             give_up(cluster, ticket);
-        else if ((ask->sent_ms == 0 || cluster->now_ms >= ask->sent_ms + AGAIN_MS) &&
+        else if ((ask->sent_ms == 0 || cluster->now_ms >= ask->sent_ms + again_ms) &&
                  admit(cluster, ticket))
             dispatch(cluster, ticket);
     }
-    if (machines_end_ms(cluster->machines) <= clocks_stamp_ms(cluster))
-        submit_clock(cluster, 0);
+    propose_deadline(cluster);
+}
+
+void asks_postpone(struct cluster *cluster, uint64_t delay_ms)
+{
+    for (uint64_t ticket = cluster->settled; ticket < cluster->ticket; ticket++) {
+        struct ask *ask = ask_of(cluster, ticket);
+        ask->ends_ms += delay_ms;
+        if (ask->sent_ms != 0)
+            ask->sent_ms += delay_ms;
+    }
 }
 
 void asks_send_again(struct cluster *cluster)

@@ -10,6 +10,7 @@
 
 #include "base/hash/random.h"
 #include "base/log.h"
+#include "base/number.h"
 #include "base/os/clock.h"
 #include "base/os/file.h"
 #include "base/os/monitor_client.h"
@@ -56,6 +57,13 @@ static void send_message(void *context, uint64_t to, const char *address, struct
     struct peer_address peer = {.id = to};
     if (peer_address_parse(address, &peer) == ERROR_NONE && rollback_may_send(cluster, to, message))
         peers_send(cluster->peers, &peer, CLUSTER_RAFT, message);
+}
+
+static void send_pulse(void *context, uint64_t to, struct span message)
+{
+    struct cluster *cluster = context;
+    peers_send_express(cluster->peers, to,
+                       bulk_delays_commit(cluster) ? CLUSTER_BULK : CLUSTER_PULSE, message);
 }
 
 static void apply(void *context, uint64_t index, struct span command)
@@ -128,6 +136,7 @@ static const struct replica_outside outside = {
     .append = keep_entries,
     .snapshot = keep_snapshot,
     .send = send_message,
+    .send_pulse = send_pulse,
     .apply = apply,
     .save = save,
     .restore = restore,
@@ -170,10 +179,15 @@ static void received(void *context, uint64_t from, uint8_t kind, struct span mes
 {
     struct cluster *cluster = context;
     const struct roster_member *member = roster_find(&cluster->roster, from);
+    bool is_pulse = kind == CLUSTER_PULSE || kind == CLUSTER_BULK;
     if (kind == CLUSTER_HELLO && message.size > 0)
         versions_observe_heartbeat(cluster, from, message);
     if (kind == CLUSTER_JSON)
         versions_observe_json(cluster, from);
+    if (is_pulse)
+        quorum_hear_pulse(cluster, from);
+    if (kind == CLUSTER_BULK)
+        bulk_hear_notice(cluster);
     if (kind == CLUSTER_REMOVED)
         cluster_fail(cluster, ERROR_REFUSED,
                      "this node was removed from its cluster; delete its state directory before it "
@@ -195,7 +209,7 @@ static void received(void *context, uint64_t from, uint8_t kind, struct span mes
         asks_submit(cluster, message);
     else if (kind == CLUSTER_TRANSFER && member)
         transfer_hear(cluster, message);
-    else if (kind == CLUSTER_RAFT)
+    else if (kind == CLUSTER_RAFT || is_pulse)
         replica_receive(cluster->replica, from, message,
                         clock_monotonic_ns() / NANOSECONDS_PER_MILLISECOND);
 }
@@ -520,6 +534,7 @@ void cluster_turn(struct cluster *cluster)
     cluster->logged_full = false;
     duties_turn(cluster);
     catch_up(cluster);
+    bulk_turn(cluster);
     asks_turn(cluster);
     cluster_transfer_turn(cluster);
     struct span state;
@@ -534,7 +549,9 @@ void cluster_turn(struct cluster *cluster)
 
 uint64_t cluster_wakes_ns(const struct cluster *cluster)
 {
-    uint64_t ms = cluster_lacks_space(cluster) ? UINT64_MAX : replica_wakes_ms(cluster->replica);
+    uint64_t ms = cluster_lacks_space(cluster)
+                      ? UINT64_MAX
+                      : min_u64(replica_wakes_ms(cluster->replica), bulk_wake_ms(cluster));
     ms = cluster->duties_ms < ms ? cluster->duties_ms : ms; // often enough for asks and machines
     return ms * NANOSECONDS_PER_MILLISECOND;
 }

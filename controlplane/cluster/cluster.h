@@ -5,6 +5,7 @@
 // in the same order (machines.h), and answered here when it was carried out here: who reads this
 // member then finds it done. While the leader is away, it waits; after CLUSTER_WAIT_MS the answer
 // is the error `undecided`: it may be done or not, and who asks again by the same id will know.
+// That time does not run while large data is in transit (cluster_bulk()).
 //
 // A folder holds all that a member must not forget: its identity and its journal. A member alone is
 // a cluster of one.
@@ -159,6 +160,17 @@ struct cluster_counts {
     const struct histogram *flushes; // how long the disk took; borrowed
 };
 struct cluster_counts cluster_counts(const struct cluster *cluster);
+
+// Large entries, snapshots and files in transit between the leader and this node, or on the leader
+// any node.
+struct cluster_bulk {
+    uint64_t total_ms; // for which there were any, since the start
+    bool is_recent;    // within CLUSTER_WAIT_MS, so a command may still be waiting for that reason
+    bool has_uncommitted; // entries of any size
+};
+struct cluster_bulk cluster_bulk(const struct cluster *cluster);
+// Returns true while large data makes progress to or from the named node.
+bool cluster_exchanges_bulk(const struct cluster *cluster, const char *name);
 
 // Whether anybody leads, as far as this member knows: for who asks each turn.
 bool cluster_is_led(const struct cluster *cluster);

@@ -57,6 +57,7 @@ struct state_digest {
 struct contact {
     uint64_t id;       // 0: unused
     uint64_t heard_ms; // monotonic
+    uint64_t pulse_ms; // likewise, of its last pulse
     uint32_t version;  // 0: a release before 0.3.0
     struct state_digest digests[DIGEST_POINTS];
     uint64_t compared_index; // of the digests that `differs` is about; 0: none were comparable
@@ -96,6 +97,14 @@ struct observation {
     bool is_certain;  // otherwise `version` is a lower bound
 };
 
+struct bulk {
+    uint64_t sampled_ms;
+    bool is_in_transit; // at that time
+    uint64_t total_ms;
+    uint64_t waits_until_ms;
+    uint64_t notice_ends_ms; // the leader has said that a commit waits for large data
+};
+
 struct cluster {
     struct transport *transport;
     const struct cluster_user *user;
@@ -113,6 +122,8 @@ struct cluster {
     uint64_t start;  // how often this member has started
     uint64_t now_ms; // monotonic
     struct clocks clocks;
+    struct bulk bulk;
+    uint64_t due_end_ms, due_again_ms; // the machines' deadline that was last proposed; its retry
     uint64_t duties_ms;
     uint32_t duties_members;  // the size of the membership when the duties last ran
     uint32_t next_place;      // in the roster, where the next duty is looked for
@@ -143,12 +154,14 @@ struct cluster {
 // Kinds of messages between members.
 #define CLUSTER_RAFT     1
 #define CLUSTER_COMMAND  2
-#define CLUSTER_TOLD     3 // what cluster_tell() sends
-#define CLUSTER_REMOVED  4 // to who speaks as a member, and is none any more
-#define CLUSTER_HELLO    5 // a heartbeat (versions.c); release 0.1.0 sends it empty, to connect
-#define CLUSTER_TRANSFER 6 // to who leads: the number of who shall
-#define CLUSTER_FILE     7 // what cluster_send_file_message() sends
-#define CLUSTER_JSON     8 // what cluster_send_json() sends
+#define CLUSTER_TOLD     3  // what cluster_tell() sends
+#define CLUSTER_REMOVED  4  // to who speaks as a member, and is none any more
+#define CLUSTER_HELLO    5  // a heartbeat (versions.c); release 0.1.0 sends it empty, to connect
+#define CLUSTER_TRANSFER 6  // to who leads: the number of who shall
+#define CLUSTER_FILE     7  // what cluster_send_file_message() sends
+#define CLUSTER_JSON     8  // what cluster_send_json() sends
+#define CLUSTER_PULSE    9  // pulse.c
+#define CLUSTER_BULK     10 // the same, from a leader whose next commit waits for large data
 
 // This member stops for good; only the first reason counts.
 void cluster_fail(struct cluster *cluster, enum error error, const char *why);
@@ -162,12 +175,19 @@ void asks_send_again(struct cluster *cluster); // another one leads
 void asks_settle(struct cluster *cluster, const struct machines_origin *origin,
                  const json_t *answer);
 void asks_give_up(struct cluster *cluster);
+void asks_postpone(struct cluster *cluster, uint64_t delay_ms); // their repetitions and deadlines
 // A snapshot may hold what became of commands that have an id.
 void asks_recall(struct cluster *cluster);
 // What only looks: this member leads, and has all that was agreed on; or else it does not any more.
 void asks_look(struct cluster *cluster, uint64_t ticket, enum error error);
 // A member's command, for who leads: this member stamps it with its clock.
 void asks_submit(struct cluster *cluster, struct span command);
+
+// bulk.c
+void bulk_turn(struct cluster *cluster);
+uint64_t bulk_wake_ms(const struct cluster *cluster);
+bool bulk_delays_commit(const struct cluster *cluster); // of this leader
+void bulk_hear_notice(struct cluster *cluster);
 
 // clocks.c
 uint64_t clocks_stamp_ms(struct cluster *cluster); // the time for a command that is submitted now
@@ -182,6 +202,7 @@ void transfer_give_up(struct cluster *cluster);
 // quorum.c
 void quorum_send_heartbeats(struct cluster *cluster, const struct membership *membership);
 void quorum_hear_heartbeat(struct cluster *cluster, uint64_t from, struct span heartbeat);
+void quorum_hear_pulse(struct cluster *cluster, uint64_t from);
 const struct contact *quorum_find_contact(const struct cluster *cluster, uint64_t id); // or NULL
 bool quorum_reaches(const struct cluster *cluster, uint64_t id);
 // Returns true if the voters other than `id` that are reachable are a majority of those voters.

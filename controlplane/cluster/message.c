@@ -128,6 +128,9 @@ static bool parse_body(struct cursor *cursor, struct message *message)
     case MESSAGE_READ_ANSWERED:
         message->round = cursor_be64(cursor);
         return true;
+    case MESSAGE_PULSE:
+    case MESSAGE_PULSE_ANSWERED:
+        return true;
     }
     return false;
 }
@@ -233,6 +236,9 @@ static void put_body(struct writer *writer, const struct message *message)
     case MESSAGE_READ:
     case MESSAGE_READ_ANSWERED:
         put_be64(writer, message->round);
+        break;
+    case MESSAGE_PULSE:
+    case MESSAGE_PULSE_ANSWERED:
         break;
     }
 }

@@ -19,8 +19,10 @@ enum message_kind {
     MESSAGE_VOTED,
     MESSAGE_SNAPSHOT, // in the place of entries that are gone
     MESSAGE_TAKE_OVER,
-    MESSAGE_READ,         // is this still the term?
-    MESSAGE_READ_ANSWERED // it is
+    MESSAGE_READ,          // is this still the term?
+    MESSAGE_READ_ANSWERED, // it is
+    MESSAGE_PULSE,         // pulse.c; releases up to 0.5.0 know neither this nor its reply
+    MESSAGE_PULSE_ANSWERED
 };
 
 struct message {

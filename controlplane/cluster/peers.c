@@ -1,5 +1,6 @@
 #include "controlplane/cluster/peers.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,16 +10,20 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/os/clock.h"
+#include "base/transport/arrivals.h"
 #include "base/transport/tls/tls.h"
 #include "controlplane/cluster/identity.h"
 #include "controlplane/cluster/inbox.h"
 
 #define RETRY_NS          (200ull * NANOSECONDS_PER_MILLISECOND)
-#define SILENCE_MS        3000u
+#define SILENCE_MS        3000u // without an acknowledgement, until a connection is closed
+#define SILENCE_TRIPS     8u    // are added: TCP's backoff needs about 7 for three retransmissions
+#define BULK_BYTES        8192u
 #define GREETING_NS       (10ull * NANOSECONDS_PER_SECOND)
-#define VISITORS_MAX      (2 * PEERS_MAX)
+#define VISITORS_MAX      (3 * PEERS_MAX)
 #define QUESTION_SIZE_MAX 1024u
 #define ANSWER_SIZE_MAX   8192u
+#define EXPRESS_SIZE_MAX  128u
 #define ADDRESS_SIZE_MAX  63u
 
 // The first message of a connection says who speaks to whom, or that a stranger asks.
@@ -28,6 +33,10 @@
 #define GREETING_LATER    4u // likewise, for a transient cause
 #define GREETING_VERSION  1u
 #define GREETING_SIZE     17u // version, from, to; then the address of who speaks, as a text
+
+// A zero and a byte of flags follow the address. Releases up to 0.5.0 ignore both.
+#define GREETING_TAKES_EXPRESS 1u
+#define GREETING_IS_EXPRESS    2u
 
 // A message on its way out.
 struct letter {
@@ -43,7 +52,11 @@ struct peer {
     struct peer_address address;     // id 0: nobody
     struct transport_address socket; // the same, for the kernel, which reads it later
     struct connection *connection;
+    struct connection *below; // the TCP connection of `connection`
+    bool is_express;
     bool reached;
+    uint32_t round_trip_ms;
+    uint64_t stalled_ns; // until then, a connection that has timed out casts doubt on its successor
     uint64_t reached_ms;
     uint64_t retry_ns;
     uint64_t used_ns;            // when we had something to say last
@@ -57,11 +70,16 @@ struct visitor {
     struct connection *connection; // NULL: a free place
     uint64_t from;                 // 0: has not said, or is a stranger
     struct peer_address address;   // where it is reached, as it says
-    uint64_t since_ns;
+    uint8_t flags;                 // of its greeting
+    uint64_t since_ns, heard_ns;
     uint64_t question; // of a stranger, by its number; 0: it has asked nothing
     bool is_asking;    // `asked` is running: the inbox is in use
     bool leaves;       // a stranger who has been answered
     struct inbox inbox;
+    uint32_t segments; // at the last peers_repeat_express()
+    bool has_spoken;   // since then
+    uint8_t last_size; // of the last message, on an express connection; 0: there is none
+    uint8_t last[EXPRESS_SIZE_MAX];
 };
 
 struct peers {
@@ -76,6 +94,7 @@ struct peers {
     struct peers_counters counters;
     uint64_t questions;
     struct peer peers[PEERS_MAX];
+    struct peer express[PEERS_MAX]; // each belongs to the peer with its index
     struct visitor visitors[VISITORS_MAX];
 };
 
@@ -159,14 +178,22 @@ static void flush(struct peer *peer)
     }
 }
 
+static uint32_t silence_ms(const struct peer *peer)
+{
+    return SILENCE_MS + SILENCE_TRIPS * peer->round_trip_ms;
+}
+
 static void on_reached(struct connection *connection)
 {
     struct peer *peer = connection->context;
     uint8_t greeting[GREETING_SIZE + ADDRESS_SIZE_MAX] = {GREETING_VERSION};
-    size_t size = strnlen(peer->peers->address, ADDRESS_SIZE_MAX);
+    size_t size = strnlen(peer->peers->address, ADDRESS_SIZE_MAX - 2);
     store_be64(greeting + 1, peer->peers->id);
     store_be64(greeting + 9, peer->address.id);
     memcpy(greeting + GREETING_SIZE, peer->peers->address, size);
+    size += 2;
+    greeting[GREETING_SIZE + size - 1] =
+        peer->is_express ? GREETING_IS_EXPRESS : GREETING_TAKES_EXPRESS;
     struct letter *letter = write_letter(GREETING_MEMBER, span_of(greeting, GREETING_SIZE + size));
     if (!letter) {
         part(peer);
@@ -176,7 +203,9 @@ static void on_reached(struct connection *connection)
     connection_expire(peer->peers->transport, connection, 0);
     peer->reached = true;
     peer->reached_ms = clock_monotonic_ns() / NANOSECONDS_PER_MILLISECOND;
-    peer->peers->counters.connected++;
+    peer->peers->counters.connected += !peer->is_express;
+    peer->round_trip_ms = connection_round_trip_us(connection) / 1000;
+    transport_doubt(peer->below, silence_ms(peer));
     connection_receive(connection, true); // nothing but its end
     flush(peer);
 }
@@ -200,7 +229,11 @@ static void on_peer_finished(struct connection *connection)
 
 static void on_peer_failed(struct connection *connection, enum connection_fault fault)
 {
-    part(connection->context);
+    struct peer *peer = connection->context;
+    if (peer->reached && fault == connection_fault_of(ETIMEDOUT))
+        peer->stalled_ns = transport_now_ns(peer->peers->transport) +
+                           2ull * silence_ms(peer) * NANOSECONDS_PER_MILLISECOND;
+    part(peer);
 }
 
 static const struct connection_user peer_user = {
@@ -219,7 +252,8 @@ static void reach(struct peer *peer)
     struct connection *below = transport_connect(transport, &peer->socket, &peer_user, peer);
     if (!below)
         return;
-    transport_doubt(below, SILENCE_MS);
+    peer->below = below;
+    transport_doubt(below, silence_ms(peer));
     peer->connection = tls_connect(transport, peer->peers->connecting, below, IDENTITY_ANY_MEMBER);
     if (!peer->connection) {
         connection_close(below, true);
@@ -234,12 +268,31 @@ static bool same_place(const struct peer_address *a, const struct peer_address *
     return a->port == b->port && memcmp(&a->address, &b->address, sizeof(a->address)) == 0;
 }
 
-static struct peer *find_peer(struct peers *peers, uint64_t id)
+// Returns PEERS_MAX if there is no such peer.
+static uint32_t index_of(const struct peers *peers, uint64_t id)
 {
     uint32_t i = 0;
     while (i < PEERS_MAX && peers->peers[i].address.id != id)
         i++;
+    return i;
+}
+
+static struct peer *find_peer(struct peers *peers, uint64_t id)
+{
+    uint32_t i = index_of(peers, id);
     return i < PEERS_MAX ? &peers->peers[i] : NULL;
+}
+
+static struct peer *express_of(struct peer *peer)
+{
+    return &peer->peers->express[peer - peer->peers->peers];
+}
+
+static void part_both(struct peer *peer)
+{
+    part(peer);
+    part(express_of(peer));
+    peer->stalled_ns = 0;
 }
 
 uint64_t peers_reached_ms(const struct peers *peers, uint64_t id)
@@ -260,7 +313,7 @@ void peers_forget(struct peers *peers, uint64_t id)
     struct peer *peer = find_peer(peers, id);
     if (!peer)
         return;
-    part(peer);
+    part_both(peer);
     peer->address.id = 0;
 }
 
@@ -275,7 +328,7 @@ static struct peer *make_room(struct peers *peers)
     for (uint32_t i = 1; i < PEERS_MAX; i++)
         if (peers->peers[i].used_ns < oldest->used_ns)
             oldest = &peers->peers[i];
-    part(oldest);
+    part_both(oldest);
     return oldest;
 }
 
@@ -285,18 +338,25 @@ static struct peer *peer_at(struct peers *peers, const struct peer_address *to)
     if (peer && same_place(&peer->address, to))
         return peer;
     if (peer)
-        part(peer);
+        part_both(peer);
     else
         peer = make_room(peers);
-    peer->address = *to;
+    peer->address = express_of(peer)->address = *to;
     peer->retry_ns = 0;
     return peer;
 }
 
+static bool comes_from(const struct visitor *visitor, uint64_t from, bool is_express)
+{
+    return visitor->connection && visitor->from == from &&
+           ((visitor->flags & GREETING_IS_EXPRESS) != 0) == is_express;
+}
+
+// Returns a member's ordinary connection to us, or NULL.
 static const struct visitor *find_visitor(const struct peers *peers, uint64_t from)
 {
     uint32_t i = 0;
-    while (i < VISITORS_MAX && !(peers->visitors[i].connection && peers->visitors[i].from == from))
+    while (i < VISITORS_MAX && !comes_from(&peers->visitors[i], from, false))
         i++;
     return i < VISITORS_MAX ? &peers->visitors[i] : NULL;
 }
@@ -322,6 +382,61 @@ void peers_send(struct peers *peers, const struct peer_address *to, uint8_t kind
     flush(peer);
 }
 
+// A path that drops large packets lets each new connection stand, and then time out. Express
+// messages must not hide that.
+static bool works(const struct peer *peer)
+{
+    return peer->reached && transport_now_ns(peer->peers->transport) >= peer->stalled_ns;
+}
+
+void peers_send_express(struct peers *peers, uint64_t id, uint8_t kind, struct span message)
+{
+    const struct visitor *visitor = find_visitor(peers, id);
+    struct peer *peer = find_peer(peers, id);
+    if (!peer || !works(peer) || !visitor || !(visitor->flags & GREETING_TAKES_EXPRESS))
+        return;
+    struct peer *express = express_of(peer);
+    if (!express->connection && transport_now_ns(peers->transport) >= express->retry_ns)
+        reach(express);
+    bool has_room = express->reached && connection_room(express->connection) > 0;
+    struct letter *letter = has_room ? write_letter(kind, message) : NULL;
+    if (!letter)
+        return;
+    peers->counters.sent++;
+    post(express->connection, letter);
+}
+
+// A connection whose bytes make no progress is closed after silence_ms().
+bool peers_sends_bulk(const struct peers *peers, uint64_t id)
+{
+    uint32_t i = index_of(peers, id);
+    if (i == PEERS_MAX || !works(&peers->peers[i]))
+        return false;
+    const struct peer *peer = &peers->peers[i];
+    return peer->queued_bytes + connection_unacknowledged(peer->connection) >= BULK_BYTES;
+}
+
+static bool is_recent(const struct visitor *visitor)
+{
+    return transport_now_ns(visitor->peers->transport) <
+           visitor->heard_ns + SILENCE_MS * NANOSECONDS_PER_MILLISECOND;
+}
+
+bool peers_receives_bulk(const struct peers *peers, uint64_t id)
+{
+    const struct visitor *visitor = find_visitor(peers, id);
+    return visitor && visitor->inbox.got >= BULK_BYTES && is_recent(visitor);
+}
+
+uint32_t peers_round_trip_ms(const struct peers *peers)
+{
+    uint32_t longest_ms = 0;
+    for (uint32_t i = 0; i < PEERS_MAX; i++)
+        if (peers->peers[i].reached && peers->peers[i].round_trip_ms > longest_ms)
+            longest_ms = peers->peers[i].round_trip_ms;
+    return longest_ms;
+}
+
 // ---- Who sends to us.
 
 static void dismiss(struct visitor *visitor)
@@ -341,15 +456,16 @@ static bool refuse_visitor(struct visitor *visitor, const char *why, const char 
     return false;
 }
 
-static bool take_address(struct cursor *cursor, uint64_t from, struct peer_address *address)
+static bool take_address(struct cursor *cursor, uint64_t from, struct visitor *visitor)
 {
-    char text[ADDRESS_SIZE_MAX + 1] = "";
+    char text[ADDRESS_SIZE_MAX + 2] = "";
     size_t size = cursor_left(cursor);
     const uint8_t *said = size <= ADDRESS_SIZE_MAX ? cursor_take(cursor, size) : NULL;
     if (said)
         memcpy(text, said, size);
-    address->id = from;
-    return peer_address_parse(text, address) == ERROR_NONE;
+    visitor->flags = (uint8_t)text[strlen(text) + 1];
+    visitor->address.id = from;
+    return peer_address_parse(text, &visitor->address) == ERROR_NONE;
 }
 
 // What its certificate says, against what the cluster knows.
@@ -363,12 +479,12 @@ static bool greet_member(struct visitor *visitor, struct cursor *cursor)
     if (!shown)
         return refuse_visitor(visitor, "no certificate of this cluster", "");
     const char *name = subject + 3;
-    if (!take_address(cursor, from, &visitor->address) || to != peers->id)
+    if (!take_address(cursor, from, visitor) || to != peers->id)
         return refuse_visitor(visitor, "the peer expects another node at this address", name);
     if (from == 0 || !peers->user->knows(peers->context, from, name))
         return refuse_visitor(visitor, "the peer is not a node of this cluster", name);
     for (uint32_t i = 0; i < VISITORS_MAX; i++)
-        if (peers->visitors[i].connection && peers->visitors[i].from == from)
+        if (comes_from(&peers->visitors[i], from, visitor->flags & GREETING_IS_EXPRESS))
             dismiss(&peers->visitors[i]); // what it says now comes after all that it said there
     visitor->from = from;
     visitor->inbox.size_max = PEERS_MESSAGE_BYTES_MAX;
@@ -426,6 +542,11 @@ static bool take_message(void *context, struct span message)
     uint8_t kind = cursor_u8(&cursor);
     if (visitor->from != 0) {
         peers->counters.received++;
+        visitor->has_spoken = true;
+        if ((visitor->flags & GREETING_IS_EXPRESS) && message.size <= EXPRESS_SIZE_MAX) {
+            visitor->last_size = (uint8_t)message.size;
+            memcpy(visitor->last, message.data, message.size);
+        }
         peers->user->received(peers->context, visitor->from, kind,
                               span_of(cursor.at, cursor_left(&cursor)));
         return true;
@@ -439,6 +560,29 @@ static bool take_message(void *context, struct span message)
                                    : refuse_visitor(visitor, "not the peer protocol", "");
 }
 
+void peers_repeat_express(struct peers *peers)
+{
+    for (struct visitor *express = peers->visitors; express < peers->visitors + VISITORS_MAX;
+         express++) {
+        if (!express->connection || express->last_size == 0 || !is_recent(express))
+            continue;
+        bool has_segments = false, has_spoken = false;
+        for (struct visitor *each = peers->visitors; each < peers->visitors + VISITORS_MAX;
+             each++) {
+            if (!each->connection || each->from != express->from)
+                continue;
+            uint32_t segments = connection_arrived_segments(each->connection);
+            has_segments |= segments != each->segments;
+            has_spoken |= each->has_spoken;
+            each->segments = segments;
+            each->has_spoken = false;
+        }
+        if (has_segments && !has_spoken)
+            peers->user->received(peers->context, express->from, express->last[0],
+                                  span_of(express->last + 1, express->last_size - 1u));
+    }
+}
+
 static void on_visitor_connected(struct connection *connection)
 {
     connection_receive(connection, true);
@@ -448,6 +592,7 @@ static void on_visitor_received(struct connection *connection, struct piece piec
 {
     struct visitor *visitor = connection->context;
     struct buffers *buffers = transport_buffers(visitor->peers->transport);
+    visitor->heard_ns = transport_now_ns(visitor->peers->transport);
     bool good = inbox_take(&visitor->inbox, piece_span(&piece), take_message, visitor);
     buffer_release(buffers, piece.buffer);
     if (!good)
@@ -695,6 +840,8 @@ enum error peers_create(const struct peers_options *options, const struct peers_
     for (uint32_t i = 0; i < PEERS_MAX; i++) {
         made->peers[i].peers = made;
         made->peers[i].end = &made->peers[i].first;
+        made->express[i] =
+            (struct peer){.peers = made, .is_express = true, .end = &made->express[i].first};
     }
     enum error error = create_tls_contexts(made, why);
     if (!error && transport_listen(made->transport, options->fd, &listener_user, made,
@@ -715,7 +862,7 @@ void peers_destroy(struct peers *peers)
         listener_close(peers->listener);
     for (uint32_t i = 0; i < PEERS_MAX; i++)
         if (peers->peers[i].address.id != 0)
-            part(&peers->peers[i]);
+            part_both(&peers->peers[i]);
     for (uint32_t i = 0; i < VISITORS_MAX; i++)
         if (peers->visitors[i].connection)
             dismiss(&peers->visitors[i]);

@@ -4,6 +4,9 @@
 // nothing is sent again. Who is away is tried again at most every 200 ms, when there is something
 // to send.
 //
+// A second connection, the express one, carries small messages that must not wait behind large
+// ones. It is opened only to a node whose greeting offers that.
+//
 // A stranger may ask one question with the secret of a token, and gets an answer.
 #pragma once
 
@@ -54,6 +57,23 @@ void peers_destroy(struct peers *peers); // NULL is allowed
 // Who is connected to us has said where it is reached: that counts, rather than `to`.
 void peers_send(struct peers *peers, const struct peer_address *to, uint8_t kind,
                 struct span message);
+
+// Sends a small message on the express connection. It is dropped unless it can leave at once and
+// the ordinary connection works too.
+void peers_send_express(struct peers *peers, uint64_t id, uint8_t kind, struct span message);
+
+// Large data congests the path, so the express connection loses segments and stalls too. This
+// delivers a member's last express message again if segments, but no messages, have come from it
+// since the previous call. It stops 3 s after that message, or when its connection closes, because
+// a kernel goes on sending for a process that is dead.
+void peers_repeat_express(struct peers *peers);
+
+// These return true while much data is on its way to or from a member, and has not stalled.
+bool peers_sends_bulk(const struct peers *peers, uint64_t id); // costs a system call
+bool peers_receives_bulk(const struct peers *peers, uint64_t id);
+
+// Returns the longest round-trip time to a connected member.
+uint32_t peers_round_trip_ms(const struct peers *peers);
 
 // Answers a join request, or rejects it with a message for the operator. `transient`: the same
 // request may succeed shortly.

@@ -51,6 +51,13 @@ void quorum_hear_heartbeat(struct cluster *cluster, uint64_t from, struct span h
     clocks_read(slot, &cursor);
 }
 
+void quorum_hear_pulse(struct cluster *cluster, uint64_t from)
+{
+    for (uint32_t i = 0; i < ROSTER_MAX; i++)
+        if (cluster->contacts[i].id == from)
+            cluster->contacts[i].pulse_ms = clock_monotonic_ns() / NANOSECONDS_PER_MILLISECOND;
+}
+
 const struct contact *quorum_find_contact(const struct cluster *cluster, uint64_t id)
 {
     for (uint32_t i = 0; i < ROSTER_MAX; i++)
@@ -65,7 +72,8 @@ static bool is_heard_since(const struct cluster *cluster, uint64_t id, uint64_t 
     if (id == cluster->self.id)
         return true;
     const struct contact *contact = quorum_find_contact(cluster, id);
-    return (!contact || contact->heard_ms >= since_ms) && peers_reaches(cluster->peers, id);
+    return (!contact || contact->heard_ms >= since_ms || contact->pulse_ms >= since_ms) &&
+           peers_reaches(cluster->peers, id);
 }
 
 static uint64_t recently(const struct cluster *cluster)
@@ -159,15 +167,15 @@ static void check_removal(struct cluster *cluster)
 {
     const char *name = get_text(cluster->removal.arguments, "name");
     const struct roster_member *member = roster_find_name(&cluster->roster, name);
-    struct tally tally =
-        count_voters(cluster, member ? member->id : 0, cluster->removal.began_ms + IN_FLIGHT_MS);
+    uint64_t began_ms = cluster->removal.began_ms + peers_round_trip_ms(cluster->peers);
+    struct tally tally = count_voters(cluster, member ? member->id : 0, began_ms + IN_FLIGHT_MS);
     struct ipc_reply reply = {.fd = -1};
     bool is_current = cluster->knowledge == CLUSTER_CURRENT;
     if (is_current && (!member || cluster->roster.count == 1 || is_majority(&tally))) {
         end_removal(cluster, &reply); // the roster rejects an unknown node and the last one
         return;
     }
-    if (cluster->now_ms < cluster->removal.began_ms + REMOVAL_WAIT_MS)
+    if (cluster->now_ms < began_ms + REMOVAL_WAIT_MS)
         return;
     error_buffer quorum;
     cluster_describe_quorum(cluster, quorum);

@@ -249,6 +249,35 @@ static void hear_read(struct replica *replica, uint64_t from, const struct messa
     post_message(replica, from, message->address, &answer);
 }
 
+// The core gets an AppendEntries that follows an entry which no log has. It accepts the leader and
+// leaves its log alone. Its rejection is dropped.
+static void hear_pulse(struct replica *replica, uint64_t from, const struct message *message)
+{
+    if (!hear_leader(replica, from, message)) {
+        contradict(replica);
+        return;
+    }
+    struct raft_message received = {.type = RAFT_APPEND_ENTRIES,
+                                    .append_entries = {.term = message->term,
+                                                       .prev_log_index = MESSAGE_INDEX_MAX + 1,
+                                                       .prev_log_term = message->term}};
+    replica->is_muted = true;
+    bool is_taken = receive(replica, from, message, &received);
+    replica->is_muted = false;
+    note_leader(replica, from, message);
+    if (is_taken && message->term == raft_current_term(&replica->raft))
+        pulse_answer(replica, from);
+}
+
+// The core gets a result that acknowledges no entry, and notes only its time.
+static void hear_pulse_answered(struct replica *replica, uint64_t from,
+                                const struct message *message)
+{
+    struct raft_message received = {.type = RAFT_APPEND_ENTRIES_RESULT,
+                                    .append_entries_result = {.term = message->term}};
+    receive(replica, from, message, &received);
+}
+
 enum error replica_receive(struct replica *replica, uint64_t from, struct span bytes,
                            uint64_t now_ms)
 {
@@ -285,6 +314,12 @@ enum error replica_receive(struct replica *replica, uint64_t from, struct span b
         break;
     case MESSAGE_READ_ANSWERED:
         reads_answered(replica, from, &message);
+        break;
+    case MESSAGE_PULSE:
+        hear_pulse(replica, from, &message);
+        break;
+    case MESSAGE_PULSE_ANSWERED:
+        hear_pulse_answered(replica, from, &message);
         break;
     }
     replica_settle(replica);

@@ -38,6 +38,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/number.h"
 #include "controlplane/cluster/commands.h"
 
 #define UNAGREED_BYTES_MAX (64u << 20)
@@ -213,7 +214,7 @@ bool replica_step(struct replica *replica, struct raft_event *event)
         take_entries(replica, &update);
     if (update.flags & (RAFT_UPDATE_SNAPSHOT))
         take_snapshot(replica, &update);
-    if (update.flags & (RAFT_UPDATE_MESSAGES))
+    if ((update.flags & (RAFT_UPDATE_MESSAGES)) && !replica->is_muted)
         for (unsigned i = 0; i < update.messages.n && !replica->fault; i++)
             post_raft(replica, &update.messages.batch[i]);
     // A follower's may go back.
@@ -322,8 +323,10 @@ void replica_turn(struct replica *replica, uint64_t now_ms)
         replica->batch_size = 0;
         replica_append(replica, ENTRY_COMMAND, span_of(replica->batch, size));
     }
-    if (!replica->fault)
+    if (!replica->fault) {
         reads_turn(replica);
+        pulse_turn(replica);
+    }
     replica_settle(replica);
 }
 
@@ -335,8 +338,7 @@ uint64_t replica_wakes_ms(const struct replica *replica)
         return UINT64_MAX;
     if (replica->batch_size > 0)
         return 0;
-    uint64_t timeout = timeout_ms(replica), read = reads_wake_ms(replica);
-    return timeout < read ? timeout : read;
+    return min_u64(timeout_ms(replica), min_u64(reads_wake_ms(replica), pulse_wake_ms(replica)));
 }
 
 static bool is_handing_over(const struct replica *replica)
@@ -400,6 +402,11 @@ uint64_t replica_term(const struct replica *replica)
 uint64_t replica_applied(const struct replica *replica)
 {
     return replica->applied;
+}
+
+bool replica_has_uncommitted(const struct replica *replica)
+{
+    return replica->commit < tail_last(&replica->tail);
 }
 
 struct replica_counts replica_counts(const struct replica *replica)

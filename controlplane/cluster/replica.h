@@ -57,6 +57,9 @@ struct replica_outside {
     // A message to a member. Between two members the first comes first, or is lost; none comes
     // twice.
     void (*send)(void *context, uint64_t to, const char *address, struct span message);
+    // A message that only proves life. It should overtake the others, and may be lost or repeated.
+    // NULL: none is sent.
+    void (*send_pulse)(void *context, uint64_t to, struct span message);
 
     // A command was agreed on: each once, in order. Several may have one index.
     void (*apply)(void *context, uint64_t index, struct span command);
@@ -144,6 +147,7 @@ uint64_t replica_term(const struct replica *replica);
 // votes.
 void replica_members(const struct replica *replica, struct membership *membership);
 uint64_t replica_applied(const struct replica *replica);
+bool replica_has_uncommitted(const struct replica *replica);
 struct replica_counts replica_counts(const struct replica *replica);
 // Why this replica stopped for good, or NULL: out of memory, or the log contradicts that of others.
 // It must be destroyed, and made again from what was kept.

@@ -1,6 +1,7 @@
 // A replica's parts, each in a file of its own: the core's driver (replica.c), its start (start.c),
 // what goes to others (post.c), what comes from them (receive.c), what is agreed on (settle.c),
-// reads (reads.c), changes of the membership (members.c), flow control (flow.c).
+// reads (reads.c), changes of the membership (members.c), flow control (flow.c), and
+// pulses (pulse.c).
 #pragma once
 
 #include <raft.h>
@@ -86,6 +87,8 @@ struct replica {
     uint64_t leader_ms;    // when it spoke last
     uint64_t own_term;     // in which this only voter voted for itself, and has not led yet
     uint64_t timed_out_ms; // the leader's last timeout
+    uint64_t pulse_ms;     // when the leader's next pulse is due
+    bool is_muted;         // the core's messages are dropped
     bool has_changed;
 
     uint8_t *batch; // commands since the last turn
@@ -132,6 +135,10 @@ void post_fini(struct replica *replica);
 void flow_post(struct replica *replica, uint64_t to, const char *address,
                const struct message *message);
 void flow_receive(struct replica *replica, uint64_t from, const struct message *message);
+
+void pulse_turn(struct replica *replica);
+uint64_t pulse_wake_ms(const struct replica *replica);
+void pulse_answer(struct replica *replica, uint64_t leader);
 
 // Applies what is agreed on, and takes a snapshot if it is time.
 void replica_settle(struct replica *replica);

@@ -552,6 +552,16 @@ uint64_t commit_active(const struct commit *commit)
     return commit->active;
 }
 
+uint64_t commit_proposed(const struct commit *commit)
+{
+    return commit->proposed;
+}
+
+uint64_t commit_next_number(const struct commit *commit)
+{
+    return commit->last + 1;
+}
+
 bool commit_has_node(const struct commit *commit, const char *name)
 {
     return history_member(commit, name);

@@ -15,7 +15,8 @@
 //   config.rollback {revision, author, comment?} -> {revision}: an old text, proposed anew
 //   config.confirm  {revision} -> {revision}
 //   config.judge    {revision, node, accepted, reason?} -> {active}: by each node
-//   config.extend   {revision} -> {active}: by a node that needs more time to validate it
+//   config.extend   {revision} -> {active}: by a node that needs more time to validate it, and by
+//                   a leader that is still sending it
 //   config.report   {node, revision, refused?, reason?} -> {active}: what it really runs; `refused`
 //                   is the active revision that its data plane did not take
 //   config.forget   {node} -> {active}: it left the cluster
@@ -67,6 +68,11 @@ json_t *commit_show(const struct commit *commit);
 
 // The active revision; 0: none yet.
 uint64_t commit_active(const struct commit *commit);
+
+// Returns the revision that is being validated, or 0.
+uint64_t commit_proposed(const struct commit *commit);
+// Returns the number that the next proposal gets.
+uint64_t commit_next_number(const struct commit *commit);
 
 // The text of a revision: borrowed until the next command. Empty where it is not remembered.
 struct span commit_text(const struct commit *commit, uint64_t revision);

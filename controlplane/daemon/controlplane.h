@@ -15,6 +15,7 @@
 #include "controlplane/daemon/node/node.h"
 #include "controlplane/daemon/node/node_status.h"
 #include "controlplane/daemon/node/plane.h"
+#include "controlplane/daemon/node/rehearsal.h"
 #include "controlplane/daemon/sync/sync.h"
 #include "controlplane/metrics/metrics.h"
 
@@ -51,6 +52,7 @@ struct controlplane {
     struct postgres_state *postgres;   // owned by `postgres_service`
     struct flow_relay flow_relay;
     struct broadcasts broadcasts;
+    struct rehearsal_delivery delivery;
     struct node_status node_status;
     struct status_page *status_page; // owned
     struct health *health;           // owned

@@ -166,6 +166,12 @@ static enum error start_cluster(struct controlplane *controlplane, const char *c
                  : cluster_open(&cluster, &cluster_user, controlplane, &controlplane->cluster, why);
 }
 
+static uint64_t turn_cluster(struct controlplane *controlplane, uint64_t now_ns)
+{
+    rehearsal_await_delivery(&controlplane->delivery, controlplane->cluster, controlplane->commit);
+    return UINT64_MAX;
+}
+
 static void stop_cluster(struct controlplane *controlplane)
 {
     broadcast_stop(controlplane);
@@ -389,7 +395,7 @@ static void destroy_page(struct controlplane *controlplane)
 }
 
 static const struct service cluster_service = {
-    .start = start_cluster, .stop = stop_cluster, .destroy = state_destroy};
+    .start = start_cluster, .turn = turn_cluster, .stop = stop_cluster, .destroy = state_destroy};
 static const struct service plane_service = {
     .fd = plane_descriptor, .serve = serve_plane, .turn = turn_plane, .destroy = destroy_plane};
 static const struct service health_service = {.start = start_health,

@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "controlplane/store/store_priv.h"
 
-#define REPLY_NS (5 * NANOSECONDS_PER_SECOND)
+#define REPLY_NS (5 * NANOSECONDS_PER_SECOND) // without progress
 
 static const char *current_id(const struct fetch *fetch)
 {
@@ -94,6 +94,8 @@ static void advance(struct file_store *store, uint64_t now_ns)
             json_sprintf("cannot write to %s: %s", store->directory, strerror(writer->error)));
     } else if (!current_source(fetch)) {
         end(fetch, json_string("no reachable node has an intact copy"));
+    } else if (cluster_exchanges_bulk(store->options.cluster, current_source(fetch))) {
+        fetch->deadline_ns = now_ns + REPLY_NS;
     } else if (writer->phase == BLOB_WRITING && now_ns >= fetch->deadline_ns) {
         try_next_source(store);
     }

@@ -15,7 +15,7 @@ struct upload {
     struct blob_writer *writer; // owned
     json_t *results;            // owned; by node: true, false while it fetches, or its failure
     uint64_t expires_ns;
-    uint64_t offered_ns; // when it was first offered, or 0
+    uint64_t offered_ns; // when it was first offered, or last waited behind large data; or 0
     struct upload *next;
 };
 
@@ -134,8 +134,7 @@ static void explain_wait(const struct upload *upload, const char *node, struct i
         ipc_reply_error(reply, "busy", "try again", "node %s is still fetching %s", node, name);
 }
 
-static bool offer(const struct file_store *store, const struct upload *upload,
-                  struct ipc_reply *reply)
+static bool offer(const struct file_store *store, struct upload *upload, struct ipc_reply *reply)
 {
     const json_t *entry = upload->writer->entry;
     const struct file_message message = {FILE_MESSAGE_OFFER, get_text(entry, "id"),
@@ -151,6 +150,8 @@ static bool offer(const struct file_store *store, const struct upload *upload,
         } else if (!get_flag(member, "away")) {
             send_message(store, node, message);
             awaited = node;
+            if (cluster_exchanges_bulk(store->options.cluster, node))
+                upload->offered_ns = clock_monotonic_ns();
         }
     }
     bool has_quorum = 2 * votes > cluster_view(store->options.cluster).voters;

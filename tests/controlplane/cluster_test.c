@@ -9,11 +9,12 @@
 #include "tests/seeds.h"
 #include "tests/test.h"
 
-#define STEPS        400u
-#define STEP_MS_MAX  12u
-#define CLOCK_MS_MAX 400u
-#define PATIENCE_MS  20000u
-#define SEEDS_FLAWED 3000u // in which a flaw should be seen
+#define STEPS          400u
+#define STEP_MS_MAX    12u
+#define CLOCK_MS_MAX   400u
+#define PATIENCE_MS    20000u
+#define SEEDS_FLAWED   3000u // in which a flaw should be seen
+#define LARGE_COMMANDS 1500u // 100 KB
 
 static bool is_well(const struct simulation *simulation)
 {
@@ -122,6 +123,7 @@ static void suffer(struct simulation *simulation)
     case 7:
         simulation->network.loss = by_chance(simulation, 2) ? 0 : 20;
         simulation->network.delay_ms_max = by_chance(simulation, 2) ? 10 : 60;
+        simulation->network.bytes_per_ms = by_chance(simulation, 4) ? 20 : 0;
         break;
     }
 }
@@ -151,7 +153,7 @@ static void step(struct simulation *simulation)
 static void heal(struct simulation *simulation)
 {
     network_heal(&simulation->network);
-    simulation->network.loss = 0;
+    simulation->network.loss = simulation->network.bytes_per_ms = 0;
     simulation->network.delay_ms_max = 10;
     simulation->now_ms += CLOCK_MS_MAX * STEPS; // no clock stands still any more
     for (uint32_t i = 0; i < NETWORK_MEMBERS; i++) {
@@ -272,6 +274,63 @@ static void votes_that_are_forgotten_are_seen(void **state)
     a_flaw_is_seen(FLAW_VOTE_FORGOTTEN);
 }
 
+static void pass(struct simulation *simulation, uint32_t ms)
+{
+    for (uint32_t i = 0; i < ms; i += 2)
+        simulation_pass(simulation, 2);
+}
+
+// Submits one entry that needs ten election timeouts to reach the followers. Returns the leader.
+static struct actor *submit_over_slow_links(struct simulation *simulation, uint64_t seed,
+                                            enum flaw flaw)
+{
+    simulation_init(simulation, seed, flaw, 3 + seed % 2 * 2);
+    pass(simulation, 2000);
+    struct actor *leader = simulation_leader(simulation);
+    assert_non_null(leader);
+    simulation->network.bytes_per_ms = 100;
+    for (uint32_t i = 0; i < LARGE_COMMANDS; i++)
+        simulation_submit(leader);
+    return leader;
+}
+
+static bool keeps_leader_over_slow_links(uint64_t seed, enum flaw flaw)
+{
+    static struct simulation simulation;
+    struct actor *leader = submit_over_slow_links(&simulation, seed, flaw);
+    uint64_t term = replica_term(leader->replica);
+    pass(&simulation, 900);
+    assert_int_equal(simulation.judge.count, 0);
+    pass(&simulation, 600);
+    bool keeps = is_well(&simulation) && simulation.judge.count == LARGE_COMMANDS &&
+                 simulation_leader(&simulation) == leader && replica_term(leader->replica) == term;
+    simulation_fini(&simulation);
+    return keeps;
+}
+
+static void a_slow_entry_causes_no_election(void **state)
+{
+    for (uint64_t seed = 1; seed <= 10; seed++)
+        assert_true(keeps_leader_over_slow_links(seed, FLAW_NONE));
+    assert_false(keeps_leader_over_slow_links(1, FLAW_NO_PULSES));
+}
+
+static void a_leader_that_is_cut_off_during_a_slow_entry_is_replaced(void **state)
+{
+    static struct simulation simulation;
+    for (uint64_t seed = 1; seed <= 10; seed++) {
+        struct actor *leader = submit_over_slow_links(&simulation, seed, FLAW_NONE);
+        pass(&simulation, 200);
+        for (uint32_t i = 0; i < NETWORK_MEMBERS; i++) // the entry keeps flowing
+            simulation.network.ways[leader->id - 1][i].is_cut = true;
+        pass(&simulation, 700);
+        assert_non_null(simulation_leader(&simulation));
+        assert_ptr_not_equal(simulation_leader(&simulation), leader);
+        assert_false(leader->replica->leads);
+        simulation_fini(&simulation);
+    }
+}
+
 // Runs with clients of keys and locks. False: one was not well, which is told.
 static bool serve(uint64_t first, uint64_t count, enum flaw flaw)
 {
@@ -320,6 +379,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(entries_that_are_acknowledged_before_they_last_are_seen),
         cmocka_unit_test(reads_that_ask_nobody_are_seen),
         cmocka_unit_test(votes_that_are_forgotten_are_seen),
+        cmocka_unit_test(a_slow_entry_causes_no_election),
+        cmocka_unit_test(a_leader_that_is_cut_off_during_a_slow_entry_is_replaced),
         cmocka_unit_test(keys_and_locks_are_linearizable),
         cmocka_unit_test(reads_without_a_read_index_are_seen),
         cmocka_unit_test(retries_that_count_twice_are_seen),

@@ -23,32 +23,59 @@ void network_fini(struct network *network)
             network_break(network, i, j);
 }
 
-void network_send(struct network *network, uint64_t from, uint64_t to, struct span message,
-                  uint64_t now_ms)
+// Returns NULL if the message is lost.
+static struct packet *make_packet(struct network *network, uint64_t from, uint64_t to,
+                                  struct span message, uint64_t now_ms)
 {
     if (network->ways[from - 1][to - 1].is_cut ||
         (network->loss && random_below(network->random, network->loss) == 0))
-        return;
+        return NULL;
     struct packet *packet = malloc(sizeof(*packet));
     uint8_t *copy = malloc(message.size);
     memcpy(copy, message.data, message.size);
     uint64_t due_ms = now_ms + random_below(network->random, network->delay_ms_max + 1u);
-    if (due_ms < network->ways[from - 1][to - 1].last_ms)
-        due_ms = network->ways[from - 1][to - 1].last_ms;
-    network->ways[from - 1][to - 1].last_ms = due_ms;
     *packet = (struct packet){.due_ms = due_ms, .message = span_of(copy, message.size)};
+    return packet;
+}
+
+void network_send_express(struct network *network, uint64_t from, uint64_t to, struct span message,
+                          uint64_t now_ms)
+{
+    struct packet *packet = make_packet(network, from, to, message, now_ms);
+    if (!packet)
+        return;
+    packet->next = network->express[from - 1][to - 1];
+    network->express[from - 1][to - 1] = packet;
+}
+
+void network_send(struct network *network, uint64_t from, uint64_t to, struct span message,
+                  uint64_t now_ms)
+{
+    struct packet *packet = make_packet(network, from, to, message, now_ms);
+    if (!packet)
+        return;
+    if (packet->due_ms < network->ways[from - 1][to - 1].last_ms)
+        packet->due_ms = network->ways[from - 1][to - 1].last_ms;
+    if (network->bytes_per_ms)
+        packet->due_ms += message.size / network->bytes_per_ms;
+    network->ways[from - 1][to - 1].last_ms = packet->due_ms;
     *network->ways[from - 1][to - 1].end = packet;
     network->ways[from - 1][to - 1].end = &packet->next;
 }
 
 struct span network_take(struct network *network, uint64_t from, uint64_t to, uint64_t now_ms)
 {
-    struct packet *packet = network->ways[from - 1][to - 1].begin;
+    struct packet **link = &network->express[from - 1][to - 1];
+    while (*link && (*link)->due_ms > now_ms)
+        link = &(*link)->next;
+    if (!*link)
+        link = &network->ways[from - 1][to - 1].begin;
+    struct packet *packet = *link;
     if (!packet || packet->due_ms > now_ms)
         return (struct span){0};
     struct span message = packet->message;
-    network->ways[from - 1][to - 1].begin = packet->next;
-    if (!packet->next)
+    *link = packet->next;
+    if (!network->ways[from - 1][to - 1].begin)
         network->ways[from - 1][to - 1].end = &network->ways[from - 1][to - 1].begin;
     free(packet);
     return message;

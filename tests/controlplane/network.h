@@ -16,8 +16,10 @@ struct network {
         uint64_t last_ms; // when the last that is under way arrives
         bool is_cut;
     } ways[NETWORK_MEMBERS][NETWORK_MEMBERS];
+    struct packet *express[NETWORK_MEMBERS][NETWORK_MEMBERS]; // in any order
     uint32_t delay_ms_max;
-    uint32_t loss; // one in so many; 0: none
+    uint32_t bytes_per_ms; // of each connection; 0: any number
+    uint32_t loss;         // one in so many; 0: none
 };
 
 void network_init(struct network *network, struct random *random);
@@ -25,6 +27,9 @@ void network_fini(struct network *network);
 
 void network_send(struct network *network, uint64_t from, uint64_t to, struct span message,
                   uint64_t now_ms);
+// The message overtakes those that wait, and other express ones.
+void network_send_express(struct network *network, uint64_t from, uint64_t to, struct span message,
+                          uint64_t now_ms);
 // The next message that arrives at `to` from `from`; the caller frees it. Data NULL: none does.
 struct span network_take(struct network *network, uint64_t from, uint64_t to, uint64_t now_ms);
 // Whatever is under way is lost.

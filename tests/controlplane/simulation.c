@@ -105,6 +105,14 @@ static void send_message(void *context, uint64_t to, const char *address, struct
     network_send(&simulation->network, actor->id, to, message, simulation->now_ms);
 }
 
+static void send_pulse(void *context, uint64_t to, struct span message)
+{
+    struct actor *actor = context;
+    struct simulation *simulation = actor->simulation;
+    if (simulation->flaw != FLAW_NO_PULSES)
+        network_send_express(&simulation->network, actor->id, to, message, simulation->now_ms);
+}
+
 static void apply(void *context, uint64_t index, struct span bytes)
 {
     struct actor *actor = context;
@@ -210,6 +218,7 @@ static const struct replica_outside outside = {.vote = keep_vote,
                                                .append = keep_entries,
                                                .snapshot = keep_snapshot,
                                                .send = send_message,
+                                               .send_pulse = send_pulse,
                                                .apply = apply,
                                                .save = save,
                                                .restore = restore,

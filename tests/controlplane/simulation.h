@@ -20,6 +20,7 @@ enum flaw {
     FLAW_VOTE_FORGOTTEN, // by a member that starts again
     FLAW_READ_STALE,     // any member tells keys and locks as it has them
     FLAW_RETRY_ANEW,     // who asks again elsewhere does so without an id
+    FLAW_NO_PULSES,      // heartbeats wait behind large messages
 };
 
 struct service;

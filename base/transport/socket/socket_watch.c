@@ -4,6 +4,7 @@
 #include <poll.h>
 
 #include "base/os/shortage.h"
+#include "base/transport/arrivals.h"
 #include "base/transport/socket/socket_priv.h"
 #include "base/transport/tls/tls_connection_priv.h"
 
@@ -49,4 +50,12 @@ void connection_watch(struct connection *connection)
     self->watches = self->was_watched = true;
     self->watching.done = closed;
     ring_poll_closed(self->transport->ring, self->fd, &self->watching);
+}
+
+uint32_t connection_arrived_segments(struct connection *connection)
+{
+    struct tcp_info info = {.tcpi_data_segs_in = 0};
+    getsockopt(socket_below(connection)->fd, IPPROTO_TCP, TCP_INFO, &info,
+               &(socklen_t){sizeof(info)});
+    return info.tcpi_data_segs_in;
 }

@@ -22,7 +22,8 @@
 #include "controlplane/cli/view/table.h"
 
 #define ANSWER_BYTES_MAX (512u << 20) // a backup is the largest
-#define TRY_MS           12000u       // the control plane itself gives up after 10 s
+#define TRY_MS           12000u       // the control plane gives up after 10 s without progress
+#define PEEK_MS          3000L
 #define PATIENCE_NS      (10 * NANOSECONDS_PER_SECOND)
 #define BUSY_NS          (300 * NANOSECONDS_PER_SECOND)
 #define PAUSE_NS         100000000
@@ -164,6 +165,7 @@ static enum error error_of(const struct client *client, CURLcode code)
     case CURLE_SEND_ERROR:
         return ERROR_CLOSED;
     case CURLE_OPERATION_TIMEDOUT:
+    case CURLE_ABORTED_BY_CALLBACK: // watch_progress()
         return ERROR_TIMEOUT;
     case CURLE_OUT_OF_MEMORY:
         return ERROR_NO_MEMORY;
@@ -209,6 +211,51 @@ static char *url_of(const struct client *client, const char *method)
     return asprintf(&url, "%.*s/v1/%s%s", (int)length, base, method, query) < 0 ? NULL : url;
 }
 
+// Asks on a second connection whether the control plane waits for large data to reach other nodes.
+static bool is_replicating(const struct client *client)
+{
+    struct body body = {.text = NULL};
+    char *url = url_of(client, "cluster");
+    CURL *curl = curl_easy_duphandle(client->curl);
+    body.stream = open_memstream(&body.text, &body.size);
+    if (url && curl && body.stream) {
+        url[strcspn(url, "?")] = '\0';
+        curl_easy_setopt(curl, CURLOPT_URL, url);
+        curl_easy_setopt(curl, CURLOPT_HTTPGET, 1L);
+        curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 1L);
+        curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, PEEK_MS);
+        curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, NULL);
+        curl_easy_setopt(curl, CURLOPT_WRITEDATA, &body);
+        curl_easy_perform(curl);
+    }
+    if (body.stream)
+        fclose(body.stream);
+    json_auto_t *cluster = body.text ? json_loadb(body.text, body.size, 0, NULL) : NULL;
+    curl_easy_cleanup(curl);
+    free(body.text);
+    free(url);
+    return get_flag(cluster, "replicating");
+}
+
+struct progress {
+    const struct client *client;
+    uint64_t timeout_ns, last_ns;
+    curl_off_t bytes;
+};
+
+// libcurl calls this at least once a second. A result of 1 ends the request.
+static int watch_progress(void *context, curl_off_t to_receive, curl_off_t received,
+                          curl_off_t to_send, curl_off_t sent)
+{
+    struct progress *progress = context;
+    bool is_late = clock_monotonic_ns() >= progress->last_ns + progress->timeout_ns;
+    if (received + sent == progress->bytes && !(is_late && is_replicating(progress->client)))
+        return is_late;
+    progress->bytes = received + sent;
+    progress->last_ns = clock_monotonic_ns();
+    return 0;
+}
+
 enum error client_try(struct client *client, const struct client_request *request, json_t **answer)
 {
     *answer = NULL;
@@ -217,11 +264,18 @@ enum error client_try(struct client *client, const struct client_request *reques
     char *asked = request->arguments ? json_dumps(request->arguments, JSON_COMPACT) : NULL;
     struct curl_slist *headers = headers_of(client, request);
     body.stream = open_memstream(&body.text, &body.size);
+    struct progress progress = {.client = client,
+                                .timeout_ns = request->timeout_ms * NANOSECONDS_PER_MILLISECOND,
+                                .last_ns = clock_monotonic_ns()};
     enum error error = ERROR_NO_MEMORY;
     if (url && headers && body.stream && !asked == !request->arguments) {
         curl_easy_setopt(client->curl, CURLOPT_URL, url);
         curl_easy_setopt(client->curl, CURLOPT_HTTPHEADER, headers);
-        curl_easy_setopt(client->curl, CURLOPT_TIMEOUT_MS, (long)request->timeout_ms);
+        curl_easy_setopt(client->curl, CURLOPT_TIMEOUT_MS,
+                         request->follows_progress ? 0L : (long)request->timeout_ms);
+        curl_easy_setopt(client->curl, CURLOPT_NOPROGRESS, (long)!request->follows_progress);
+        curl_easy_setopt(client->curl, CURLOPT_XFERINFOFUNCTION, watch_progress);
+        curl_easy_setopt(client->curl, CURLOPT_XFERINFODATA, &progress);
         curl_easy_setopt(client->curl, CURLOPT_WRITEDATA, &body);
         if (asked)
             curl_easy_setopt(client->curl, CURLOPT_POSTFIELDS, asked);
@@ -436,7 +490,8 @@ static enum cli_exit ask(struct client *client, const char *method, json_t *argu
     const struct client_request request = {.method = method,
                                            .arguments = arguments,
                                            .id = is_change ? id : NULL,
-                                           .timeout_ms = TRY_MS + client->extra_ms};
+                                           .timeout_ms = TRY_MS + client->extra_ms,
+                                           .follows_progress = true};
     json_t *answer;
     enum error error;
     bool is_repeated = false;
@@ -449,8 +504,9 @@ static enum cli_exit ask(struct client *client, const char *method, json_t *argu
         error = outlasts_outages && !is_change
                     ? try_through_outage(client, &request, &answer)
                     : try_until_decided(client, &request, &is_repeated, &answer);
-        if (!client->retries_busy || clock_monotonic_ns() >= end_ns ||
-            !(client_has_code(answer, "busy") || client_has_code(answer, "stale-base")))
+        if (!client->retries_busy ||
+            !(client_has_code(answer, "busy") || client_has_code(answer, "stale-base")) ||
+            (clock_monotonic_ns() >= end_ns && !is_replicating(client)))
             break;
         json_decref(answer);
         nanosleep(&(struct timespec){.tv_nsec = PAUSE_NS}, NULL);

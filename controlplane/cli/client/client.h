@@ -18,6 +18,7 @@ struct client_request {
     const json_t *arguments; // NULL: nothing is asked for but a look (GET)
     const char *id;          // who asks twice by the same wants it once; or NULL
     uint32_t timeout_ms;
+    bool follows_progress; // the timeout restarts while bytes move, here or between the nodes
 };
 
 // Whom context_find() finds. Only on CLI_OK `*client` is the caller's to close. Connects when it is

@@ -582,10 +582,11 @@ void get_cluster(void *context, const struct api_request *request, struct api_an
         request->caller->role >= RIGHTS_VIEWER ? file_store_differences(controlplane->store) : NULL;
     uint32_t oldest = cluster_oldest_version(controlplane->cluster);
     api_answer_json(
-        answer, json_pack("{s:I, s:I, s:I, s:I, s:i, s:b, s:o*, s:o*, s:o?}", "member",
+        answer, json_pack("{s:I, s:I, s:I, s:I, s:i, s:b, s:b, s:o*, s:o*, s:o?}", "member",
                           (json_int_t)view.id, "leader", (json_int_t)view.leader, "term",
                           (json_int_t)view.term, "applied", (json_int_t)view.applied, "voters",
                           (int)view.voters, "disk_full", cluster_lacks_space(controlplane->cluster),
-                          "members", node_status_members(controlplane), "file_differences",
-                          differences, "cluster_version", oldest ? json_integer(oldest) : NULL));
+                          "replicating", cluster_bulk(controlplane->cluster).is_recent, "members",
+                          node_status_members(controlplane), "file_differences", differences,
+                          "cluster_version", oldest ? json_integer(oldest) : NULL));
 }

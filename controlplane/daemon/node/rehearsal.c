@@ -424,3 +424,25 @@ bool rehearsal_extend(struct rehearsal_wait *wait, const struct node_options *no
     }
     return waits;
 }
+
+// The time for verdicts runs from the leader's receipt of the proposal. The extension must enter
+// the log before that time is over, and so perhaps before the proposal is committed. It then names
+// the next revision, and has no effect if the large entry is something else.
+void rehearsal_await_delivery(struct rehearsal_delivery *delivery, struct cluster *cluster,
+                              const struct commit *commit)
+{
+    struct cluster_bulk bulk = cluster_bulk(cluster);
+    uint64_t proposed = commit_proposed(commit);
+    if (!proposed)
+        delivery->began_ms = bulk.total_ms;
+    if (!proposed && !bulk.has_uncommitted)
+        delivery->extended_ms = bulk.total_ms;
+    if (bulk.total_ms < delivery->extended_ms + COMMIT_JUDGE_MS / 5 ||
+        bulk.total_ms > delivery->began_ms + COMMIT_EXTEND_MS_MAX || !cluster_view(cluster).leads ||
+        cluster_oldest_version(cluster) < CLUSTER_VERSION_EXTEND)
+        return;
+    delivery->extended_ms = bulk.total_ms;
+    json_auto_t *arguments = json_pack(
+        "{s:I}", "revision", (json_int_t)(proposed ? proposed : commit_next_number(commit)));
+    cluster_ask(cluster, "config.extend", arguments, NULL, ignore_answer, NULL);
+}

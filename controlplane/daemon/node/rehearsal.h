@@ -44,6 +44,16 @@ struct rehearsal_wait {
     uint64_t revision, began_ns, extended_ns;
 };
 
+// Values of cluster_bulk().total_ms.
+struct rehearsal_delivery {
+    uint64_t began_ms, extended_ms;
+};
+
+// On the leader, keeps the cluster waiting for verdicts while a proposal may be on its way to
+// nodes.
+void rehearsal_await_delivery(struct rehearsal_delivery *delivery, struct cluster *cluster,
+                              const struct commit *commit);
+
 // Keeps the cluster waiting for this node's verdict. Returns false if it does not wait any longer.
 bool rehearsal_extend(struct rehearsal_wait *wait, const struct node_options *node,
                       uint64_t now_ns);

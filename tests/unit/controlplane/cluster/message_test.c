@@ -17,10 +17,7 @@ static const uint8_t too_many[] = {1, 9, 0, 0, 0, 0,   0, 0, 0, 1, 0, 0,
 static const uint8_t command[] = {0, 0, 0, 1, 'x'};
 static const uint8_t half_a_command[] = {0, 0, 0, 2, 'x'};
 
-#define SPAN(bytes)                            \
-    {                                          \
-        .data = (bytes), .size = sizeof(bytes) \
-    }
+#define SPAN(bytes) {.data = (bytes), .size = sizeof(bytes)}
 
 #define APPEND(prev, prev_of, ...)                        \
     {                                                     \
@@ -66,6 +63,8 @@ static void what_makes_sense_is_read(void **state)
         {.kind = MESSAGE_VOTED, .term = TERM, .voted = {.granted = true}},
         {.kind = MESSAGE_TAKE_OVER, .term = TERM, .take_over = {.last_index = 5, .last_term = 3}},
         {.kind = MESSAGE_READ, .term = TERM, .round = 1},
+        {.kind = MESSAGE_PULSE, .term = TERM},
+        {.kind = MESSAGE_PULSE_ANSWERED, .term = TERM},
     };
     for (size_t i = 0; i < sizeof(messages) / sizeof(messages[0]); i++) {
         assert_int_equal(read_back(&messages[i], 0), ERROR_NONE);

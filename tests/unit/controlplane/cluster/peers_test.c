@@ -209,9 +209,9 @@ static void another_clusters_certificate_is_refused(void **state)
 
 static void silent_strangers_keep_no_member_out(void **state)
 {
-    int strangers[2 * PEERS_MAX];
+    int strangers[3 * PEERS_MAX];
     struct transport_address address = transport_address_of(&b.address.address, b.address.port);
-    for (uint32_t i = 0; i < 2 * PEERS_MAX; i++) {
+    for (uint32_t i = 0; i < 3 * PEERS_MAX; i++) {
         strangers[i] = socket(AF_INET, SOCK_STREAM, 0);
         assert_int_equal(connect(strangers[i], &address.socket.any, address.size), 0);
         transport_turn(transport, clock_monotonic_ns() + NANOSECONDS_PER_MILLISECOND);
@@ -219,7 +219,7 @@ static void silent_strangers_keep_no_member_out(void **state)
     send_one(&a, &b, 0, 4);
     AWAIT(b.received + peers_counters(a.peers)->lost > 0);
     assert_int_equal(b.received, 1);
-    for (uint32_t i = 0; i < 2 * PEERS_MAX; i++)
+    for (uint32_t i = 0; i < 3 * PEERS_MAX; i++)
         close(strangers[i]);
 }
 
