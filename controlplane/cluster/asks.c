@@ -93,7 +93,16 @@ void asks_look(struct cluster *cluster, uint64_t ticket, enum error error)
 static void explain_give_up(const struct cluster *cluster, bool looks, struct ipc_reply *reply)
 {
     char quorum[ERRBUF_SIZE] = "this node is stopping";
-    if (cluster_lacks_space(cluster)) {
+    if (cluster_disk_error(cluster) == ERROR_DEVICE) {
+        ipc_reply_error(reply, "undecided",
+                        looks ? "use another node, or read this node's state with --stale (?stale "
+                                "in the API)"
+                              : "use another node; the change may still be applied",
+                        "the disk that holds %.256s has failed: see this node's log",
+                        cluster->folder);
+        return;
+    }
+    if (cluster_disk_error(cluster)) {
         ipc_reply_error(reply, "no-space",
                         looks ? "free disk space, use another node, or read this node's state with "
                                 "--stale (?stale in the API)"

@@ -27,7 +27,7 @@
 #define SNAPSHOT_BYTES   (32u << 20)
 #define TRAILING_BYTES   (2u << 20)
 #define BACKLOG          64
-#define SPACE_RETRY_MS   500u
+#define DISK_RETRY_MS    500u
 
 _Static_assert(PEERS_MESSAGE_BYTES_MAX > MESSAGE_STATE_MAX + (1u << 20),
                "a snapshot is one message");
@@ -203,7 +203,7 @@ static void received(void *context, uint64_t from, uint8_t kind, struct span mes
         cluster->user->told(cluster->context, member->name, message);
     else if (kind == CLUSTER_FILE && member && cluster->user->file_message)
         cluster->user->file_message(cluster->context, member->name, message);
-    else if (cluster_lacks_space(cluster))
+    else if (cluster_disk_error(cluster))
         return; // to Raft, this node is partitioned away
     else if (kind == CLUSTER_COMMAND && member)
         asks_submit(cluster, message);
@@ -328,7 +328,7 @@ static enum error open_replica(struct cluster *cluster, const struct journal_con
 static enum error open_journal(struct cluster *cluster, bool founds, char *why)
 {
     const struct journal_options options = {.growth_max = CLUSTER_GROWTH_BYTES,
-                                            .waits_for_space = true,
+                                            .waits_for_disk = true,
                                             .lasts = lasts,
                                             .fails = journal_failed,
                                             .context = cluster};
@@ -500,24 +500,38 @@ enum cluster_knowledge cluster_knowledge(const struct cluster *cluster)
     return cluster->knowledge;
 }
 
-bool cluster_lacks_space(const struct cluster *cluster)
+enum error cluster_disk_error(const struct cluster *cluster)
 {
-    return journal_lacks_space(cluster->journal);
+    return journal_stall(cluster->journal);
+}
+
+static void log_disk(struct cluster *cluster)
+{
+    enum error error = cluster_disk_error(cluster);
+    if (error == cluster->logged_disk)
+        return;
+    if (error == ERROR_NO_SPACE)
+        log_error("state disk is full; changes are rejected until space is freed",
+                  LOG_STRING("path", cluster->folder));
+    else if (error)
+        log_error("state disk has failed; changes are rejected until a write succeeds",
+                  LOG_STRING("path", cluster->folder), LOG_STRING("remedy", CLUSTER_DISK_REMEDY));
+    else if (cluster->logged_disk == ERROR_NO_SPACE)
+        log_info("state disk has space again", LOG_STRING("path", cluster->folder));
+    else
+        log_info("state disk works again", LOG_STRING("path", cluster->folder));
+    cluster->logged_disk = error;
 }
 
 // The replica is not turned, like a process that is paused. The other nodes elect a new leader.
-static void wait_for_space(struct cluster *cluster)
+static void wait_for_disk(struct cluster *cluster)
 {
-    if (!cluster->logged_full)
-        log_error("state disk is full; changes are rejected until space is freed",
-                  LOG_STRING("path", cluster->folder));
-    cluster->logged_full = true;
     catch_up(cluster);
     asks_give_up(cluster);
     transfer_give_up(cluster);
     if (cluster->now_ms < cluster->duties_ms)
         return;
-    cluster->duties_ms = cluster->now_ms + SPACE_RETRY_MS;
+    cluster->duties_ms = cluster->now_ms + DISK_RETRY_MS;
     journal_retry(cluster->journal);
 }
 
@@ -525,13 +539,11 @@ void cluster_turn(struct cluster *cluster)
 {
     cluster->now_ms = clock_monotonic_ns() / NANOSECONDS_PER_MILLISECOND;
     quorum_turn(cluster);
-    if (cluster_lacks_space(cluster)) {
-        wait_for_space(cluster);
+    log_disk(cluster);
+    if (cluster_disk_error(cluster)) {
+        wait_for_disk(cluster);
         return;
     }
-    if (cluster->logged_full)
-        log_info("state disk has space again", LOG_STRING("path", cluster->folder));
-    cluster->logged_full = false;
     duties_turn(cluster);
     catch_up(cluster);
     bulk_turn(cluster);
@@ -549,7 +561,7 @@ void cluster_turn(struct cluster *cluster)
 
 uint64_t cluster_wakes_ns(const struct cluster *cluster)
 {
-    uint64_t ms = cluster_lacks_space(cluster)
+    uint64_t ms = cluster_disk_error(cluster)
                       ? UINT64_MAX
                       : min_u64(replica_wakes_ms(cluster->replica), bulk_wake_ms(cluster));
     ms = cluster->duties_ms < ms ? cluster->duties_ms : ms; // often enough for asks and machines
@@ -594,7 +606,7 @@ void cluster_send_json(struct cluster *cluster, const char *name, json_t *messag
 
 bool cluster_is_led(const struct cluster *cluster)
 {
-    return !cluster_lacks_space(cluster) &&
+    return !cluster_disk_error(cluster) &&
            replica_leader(cluster->replica, &(const char *){NULL}) != 0;
 }
 

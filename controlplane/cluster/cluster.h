@@ -175,9 +175,10 @@ bool cluster_exchanges_bulk(const struct cluster *cluster, const char *name);
 // Whether anybody leads, as far as this member knows: for who asks each turn.
 bool cluster_is_led(const struct cluster *cluster);
 
-// Returns true while the state directory's disk is full. The node takes no part in Raft until space
-// is freed, and requests get the error `no-space`.
-bool cluster_lacks_space(const struct cluster *cluster);
+// Returns ERROR_NO_SPACE while the state directory's disk is full, and ERROR_DEVICE while it fails.
+// The node takes no part in Raft meanwhile, and requests get the error `no-space` or `undecided`.
+enum error cluster_disk_error(const struct cluster *cluster);
+#define CLUSTER_DISK_REMEDY "see the kernel's log; repair the disk, or replace the node"
 
 // Returns true if this node's state differs from that of at least half of the compared nodes.
 bool cluster_has_diverged(const struct cluster *cluster);

@@ -142,7 +142,7 @@ struct cluster {
     bool records_version;   // a `member.version` command is in flight
     uint64_t logged_leader; // the leader named by the last log line
     uint64_t leaderless_ms; // when the lack of a leader is logged next; 0: there is one
-    bool logged_full;       // the full disk has been logged
+    enum error logged_disk; // the disk's error that was logged last
     bool is_new;            // this start created the cluster
     bool enters;            // the first node is adding itself to the roster
     uint64_t successor, successor_ends_ms; // to whom this member is to give way, or 0; until when

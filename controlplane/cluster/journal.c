@@ -80,11 +80,13 @@ static void snapshot_written(struct journal *journal, enum error error)
 {
     if (!error)
         return add_frame(&journal->next, &journal->snapshot);
-    if (error != ERROR_NO_SPACE || journal->replaced)
+    if (journal->replaced || (error != ERROR_NO_SPACE && !journal->options.waits_for_disk))
         return failed_to_write(journal, error);
     // Nothing is lost: all that a snapshot of our own stands for is in the volume that there is.
     journal->next.number = 0;
-    log_warning("snapshot skipped because the disk is full; the journal keeps growing",
+    log_warning(error == ERROR_NO_SPACE
+                    ? "snapshot skipped because the disk is full; the journal keeps growing"
+                    : "snapshot skipped because the disk has failed; the journal keeps growing",
                 LOG_UINT("journal_bytes", journal->volume.end));
 }
 
@@ -117,7 +119,7 @@ static void begin_volume(struct journal *journal, const struct snapshot *snapsho
         .missing = journal_kept_next(&journal->kept),
     };
     journal->next_first = first;
-    journal->snapshot.may_wait = journal->options.waits_for_space && journal->replaced;
+    journal->snapshot.may_wait = journal->options.waits_for_disk && journal->replaced;
     if (gather(journal, &journal->snapshot, &journal->next, snapshot, first))
         start_snapshot(journal);
 }
@@ -153,9 +155,9 @@ void journal_submit(struct journal *journal)
     journal_write_start(&journal->group);
 }
 
-bool journal_lacks_space(const struct journal *journal)
+enum error journal_stall(const struct journal *journal)
 {
-    return journal->group.lacks_space || journal->snapshot.lacks_space;
+    return journal->group.stall ? journal->group.stall : journal->snapshot.stall;
 }
 
 void journal_retry(struct journal *journal)
@@ -295,7 +297,7 @@ enum error journal_open(struct journal_disk *disk, const struct journal_options 
     opened->group = (struct journal_writing){.disk = disk,
                                              .journal = opened,
                                              .done = group_written,
-                                             .may_wait = options->waits_for_space};
+                                             .may_wait = options->waits_for_disk};
     opened->snapshot =
         (struct journal_writing){.disk = disk, .journal = opened, .done = snapshot_written};
     enum error error = go_on(opened, contents, why);

@@ -29,8 +29,8 @@ struct journal;
 struct journal_options {
     // Bytes that may come between two snapshots: more fail, on disk and in memory.
     uint64_t growth_max;
-    // On a full disk, keep the write for journal_retry() instead of calling `fails`.
-    bool waits_for_space;
+    // If the disk is full or fails, keep the write for journal_retry() instead of calling `fails`.
+    bool waits_for_disk;
     // All up to this number lasts: no loss of power undoes it. May ask for more, but not close.
     void (*lasts)(void *context, uint64_t number);
     // Nothing more will last: the member takes no further part until it is started again. `why` is
@@ -85,6 +85,8 @@ const struct journal_counts *journal_counts(const struct journal *journal);
 // Starts writing what was asked for since the last call. For the end of each turn of the loop.
 void journal_submit(struct journal *journal);
 
-// Returns true while a write waits for disk space. Nothing becomes durable until it succeeds.
-bool journal_lacks_space(const struct journal *journal);
+// Returns ERROR_NO_SPACE or ERROR_DEVICE while a write waits for the disk. Nothing becomes durable
+// until it succeeds.
+enum error journal_stall(const struct journal *journal);
+// Writes the data again before it flushes, because a failed flush may have dropped dirty pages.
 void journal_retry(struct journal *journal);

@@ -26,6 +26,7 @@ struct file {
     struct ring *ring;           // borrowed
     int fd;
     uint64_t ready;                      // bytes that were written before
+    uint64_t flushed;                    // of them, those that are durable
     struct journal_write write;          // what is left of it
     struct journal_operation *operation; // NULL: none is under way
     bool prepares, flushes;              // what is in flight, if it is not the write itself
@@ -53,6 +54,9 @@ static void finish(struct file *file, enum error error)
 {
     struct journal_operation *operation = file->operation;
     file->operation = NULL;
+    if (error)
+        file->ready = file->flushed; // the zeros may be lost too
+    file->flushed = file->ready;
     operation->done(operation, error);
 }
 
@@ -165,7 +169,7 @@ static int open_file(struct file *file, int folder, uint32_t number)
         file->fd = openat(folder, name, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (file->fd < 0 || lock(file->fd) < 0 || fstat(file->fd, &found) < 0)
         return -1;
-    file->ready = (uint64_t)found.st_size / JOURNAL_BLOCK * JOURNAL_BLOCK;
+    file->ready = file->flushed = (uint64_t)found.st_size / JOURNAL_BLOCK * JOURNAL_BLOCK;
     return 0;
 }
 

@@ -89,9 +89,9 @@ struct journal_writing {
     uint64_t offset;
     uint32_t file, sum;
     bool stopped;        // nobody is called back, and no next piece is written
-    bool may_wait;       // a full disk stalls the frame instead of failing it
+    bool may_wait;       // an error of the disk stalls the frame instead of failing it
     bool stalled;        // no write is in flight; journal_write_retry() continues at `at`
-    bool lacks_space;    // the last write failed with ENOSPC
+    enum error stall;    // of the last write, if the frame waits
     uint32_t piece_size; // of the write in flight
 };
 

@@ -62,8 +62,8 @@ static void piece_written(struct journal_operation *operation, enum error error)
         return;
     if (given_up && !writing->memory)
         return; // there was none for another frame
-    writing->lacks_space = !given_up && error == ERROR_NO_SPACE && writing->may_wait;
-    if (writing->lacks_space) {
+    writing->stall = !given_up && writing->may_wait ? error : ERROR_NONE;
+    if (writing->stall) {
         writing->at -= writing->piece_size;
         writing->stalled = true;
         return;

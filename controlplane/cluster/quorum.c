@@ -230,6 +230,6 @@ void quorum_turn(struct cluster *cluster)
 {
     if (cluster->removal.answered)
         check_removal(cluster);
-    if (!cluster_lacks_space(cluster))
+    if (!cluster_disk_error(cluster))
         log_leadership(cluster);
 }

@@ -27,7 +27,7 @@ static void tell_standing(struct metrics *metrics, const struct cluster *cluster
                    view.leader != 0);
     metrics_single(metrics, "weir_cluster_disk_full", STATS_GAUGE,
                    "1 while the disk of the state directory is full and this node rejects changes.",
-                   cluster_lacks_space(cluster));
+                   cluster_disk_error(cluster) == ERROR_NO_SPACE);
     metrics_single(metrics, "weir_cluster_voters", STATS_GAUGE, "Number of voting nodes.",
                    view.voters);
     metrics_single(metrics, "weir_cluster_term", STATS_GAUGE, "Current Raft term.", view.term);

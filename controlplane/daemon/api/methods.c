@@ -585,7 +585,8 @@ void get_cluster(void *context, const struct api_request *request, struct api_an
         answer, json_pack("{s:I, s:I, s:I, s:I, s:i, s:b, s:b, s:o*, s:o*, s:o?}", "member",
                           (json_int_t)view.id, "leader", (json_int_t)view.leader, "term",
                           (json_int_t)view.term, "applied", (json_int_t)view.applied, "voters",
-                          (int)view.voters, "disk_full", cluster_lacks_space(controlplane->cluster),
+                          (int)view.voters, "disk_full",
+                          cluster_disk_error(controlplane->cluster) == ERROR_NO_SPACE,
                           "replicating", cluster_bulk(controlplane->cluster).is_recent, "members",
                           node_status_members(controlplane), "file_differences", differences,
                           "cluster_version", oldest ? json_integer(oldest) : NULL));

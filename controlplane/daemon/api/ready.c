@@ -39,7 +39,10 @@ static bool check_cluster(const struct controlplane *controlplane, struct api_an
 {
     error_buffer quorum;
     cluster_describe_quorum(controlplane->cluster, quorum);
-    if (cluster_lacks_space(controlplane->cluster))
+    if (cluster_disk_error(controlplane->cluster) == ERROR_DEVICE)
+        refuse(answer, "disk-failed", CLUSTER_DISK_REMEDY, "the state disk has failed",
+               controlplane->folder);
+    else if (cluster_disk_error(controlplane->cluster))
         refuse(answer, "no-space", "free disk space", "the state disk is full",
                controlplane->folder);
     else if (cluster_has_diverged(controlplane->cluster))

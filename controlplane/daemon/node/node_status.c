@@ -25,6 +25,7 @@ static const struct state {
     {"stuck", "its data plane has made no progress for 5 s or more: restart weir-dataplane"},
     {"stopping", "its data plane is stopping"},
     {"disk-full", "its state disk is full, so it receives no updates"},
+    {"disk-failed", "its state disk has failed, so it receives no updates: " CLUSTER_DISK_REMEDY},
     {"diverged", "its state differs from that of other nodes: " CLUSTER_DIVERGED_REMEDY},
     {"catching-up", "it lacks changes of the cluster: if this lasts, check its network and disk"},
     {"refusing", "its data plane refuses an update: see weirctl config history"},
@@ -47,10 +48,11 @@ static json_t *create_report(const struct controlplane *controlplane)
     struct plane_view plane = plane_view(controlplane->plane);
     const struct node *node = controlplane->node;
     json_t *drain = json_object_get(plane.heartbeat, "drain");
+    enum error disk = cluster_disk_error(controlplane->cluster);
     json_t *conditions = json_pack(
-        "{s:b, s:b, s:b, s:b, s:b, s:b, s:b, s:b, s:b}", "down", !plane.up, "stuck",
+        "{s:b, s:b, s:b, s:b, s:b, s:b, s:b, s:b, s:b, s:b}", "down", !plane.up, "stuck",
         node_status_is_stuck(controlplane), "stopping", get_flag(plane.heartbeat, "stopping"),
-        "disk-full", cluster_lacks_space(controlplane->cluster), "diverged",
+        "disk-full", disk == ERROR_NO_SPACE, "disk-failed", disk == ERROR_DEVICE, "diverged",
         cluster_has_diverged(controlplane->cluster), "refusing", node && node_refused_update(node),
         "edited", node && node_is_edited(node), "drained", drain != NULL, "wrong-clock",
         cluster_has_wrong_clock(controlplane->cluster));
@@ -153,9 +155,10 @@ static void describe_member(const struct controlplane *controlplane, json_t *mem
                                               "erased_files", "flows_at_risk", "updating"};
     const json_t *report =
         json_object_get(controlplane->node_status.reports, get_text(member, "name"));
-    // A node with a full disk still reports. It sends no heartbeats, as it counts for no quorum.
-    bool is_away =
-        get_flag(member, "away") && !get_flag(json_object_get(report, "conditions"), "disk-full");
+    // A node that cannot write still reports. It sends no heartbeats, as it counts for no quorum.
+    const json_t *reported = json_object_get(report, "conditions");
+    bool is_away = get_flag(member, "away") && !get_flag(reported, "disk-full") &&
+                   !get_flag(reported, "disk-failed");
     json_object_set_new(member, "away", json_boolean(is_away));
     if (is_away)
         report = NULL;

@@ -27,7 +27,9 @@ static void store_address(struct cluster *cluster, struct transport *transport,
     for (cluster_turn(cluster); !outcome->error && !cluster_has_stored_address(cluster);
          cluster_turn(cluster)) {
         uint64_t wakes_ns = cluster_wakes_ns(cluster);
-        if (cluster_lacks_space(cluster))
+        if (cluster_disk_error(cluster) == ERROR_DEVICE)
+            on_failure(outcome, ERROR_DEVICE, "cannot store the peer address: the disk has failed");
+        else if (cluster_disk_error(cluster))
             on_failure(outcome, ERROR_FULL, "cannot store the peer address: the disk is full");
         else if (clock_monotonic_ns() >= deadline_ns)
             on_failure(outcome, ERROR_TIMEOUT,

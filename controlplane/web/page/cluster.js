@@ -17,7 +17,7 @@ function revisionCell(report, active) {
 /** @param {string} state of a node */
 export function nodeTone(state) {
   if (state === "ok") return "good";
-  const bad = ["unreachable", "down", "stuck", "disk-full", "diverged", "refusing"];
+  const bad = ["unreachable", "down", "stuck", "disk-full", "disk-failed", "diverged", "refusing"];
   return bad.includes(state) ? "bad" : "warn";
 }
 

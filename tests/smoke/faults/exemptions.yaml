@@ -51,9 +51,6 @@ quiet:
     - transport/accept/listener.c empty_queue
   The message itself cannot be written:
     - base/log.c
-exit:
-  A node leaves the cluster's quorum if its journal's disk is broken:
-    - journal_files.c \w+ ring_(write|flush) EIO
 # The trial restarts the daemon, and checks everything else.
 stuck:
   After a failed write, only the log's recovery can tell what the disk holds:

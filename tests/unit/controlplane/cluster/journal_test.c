@@ -126,6 +126,35 @@ static void a_leaders_snapshot_needs_its_room(void **state)
     assert_int_equal(keeper.promised, 1);
 }
 
+// The failing disk tears each write, so only a repetition of the data can pass the restart.
+static void a_failed_write_waits_and_is_repeated(void **state)
+{
+    keeper.waits_for_disk = true;
+    keeper_restart(&keeper, false);
+    for (uint64_t round = 1; round <= 12; round++) {
+        uint64_t last = keeper.states[keeper.asked].last, promised = keeper.promised;
+        keeper.disk.errors = 1;
+        if (round % 3 == 0)
+            keeper_install(&keeper, last + 5, 600000);
+        else if (round % 3 == 2)
+            keeper_snapshot(&keeper, last, last, 1000);
+        keeper_vote(&keeper, round, 1);
+        keeper_append(&keeper, keeper.states[keeper.asked].last + 1, 2, 300000);
+        for (uint32_t retry = 0; retry < 3; retry++) {
+            keeper_settle(&keeper);
+            assert_int_equal(journal_stall(keeper.journal), ERROR_DEVICE);
+            assert_int_equal(keeper.promised, promised);
+            journal_retry(keeper.journal);
+        }
+        keeper.disk.errors = 0;
+        keeper_settle(&keeper);
+        assert_int_equal(journal_stall(keeper.journal), ERROR_NONE);
+        assert_int_equal(keeper.promised, keeper.asked);
+        assert_int_equal(keeper.failures, 0);
+        keeper_restart(&keeper, true);
+    }
+}
+
 static void what_waits_for_a_slow_disk_is_bounded(void **state)
 {
     keeper.growth_max = 64u << 10;
@@ -306,6 +335,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_full_disk_ends_promises_and_loses_nothing, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_leaders_snapshot_needs_its_room, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_failed_write_waits_and_is_repeated, set_up, tear_down),
         cmocka_unit_test_setup_teardown(what_waits_for_a_slow_disk_is_bounded, set_up, tear_down),
         cmocka_unit_test_setup_teardown(votes_without_end_are_bounded, set_up, tear_down),
         cmocka_unit_test_setup_teardown(rot_is_refused_but_for_the_last_frame, set_up, tear_down),

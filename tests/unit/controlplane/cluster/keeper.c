@@ -166,8 +166,11 @@ static bool same(const struct keeper_state *one, const struct keeper_state *othe
 
 static void open_journal(struct keeper *keeper)
 {
-    const struct journal_options options = {
-        .growth_max = keeper->growth_max, .lasts = lasts, .fails = fails, .context = keeper};
+    const struct journal_options options = {.growth_max = keeper->growth_max,
+                                            .waits_for_disk = keeper->waits_for_disk,
+                                            .lasts = lasts,
+                                            .fails = fails,
+                                            .context = keeper};
     struct journal_contents contents;
     char why[ERRBUF_SIZE] = "";
     enum error error = journal_open(&keeper->disk.disk, &options, &keeper->journal, &contents, why);

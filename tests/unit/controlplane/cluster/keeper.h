@@ -23,6 +23,7 @@ struct keeper {
     struct random random;
     struct journal *journal;
     uint64_t growth_max;
+    bool waits_for_disk;
     struct keeper_state states[KEEPER_NUMBERS]; // since it was opened, by number; 0: as it was then
     uint64_t asked, promised;                   // numbers
     uint64_t hashes[KEEPER_INDEXES];            // of all up to an entry
