@@ -11,8 +11,7 @@ struct targets;
 // Carries out one check.
 struct probe_driver {
     enum error (*begin)(struct probe *probe, const struct probe_request *request);
-    // Runs for an event of a descriptor from probe_watch(), and at `deadline_ns`. A driver with a
-    // loop of its own has neither.
+    // Runs for an event of a descriptor from probe_watch(), and at `deadline_ns`.
     void (*turn)(struct probe *probe, uint64_t now_ns);
     uint64_t (*deadline_ns)(const struct probe *probe);
     void (*clear)(struct probe *probe); // also after a `begin` that has failed

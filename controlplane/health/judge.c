@@ -1,9 +1,11 @@
 #include "controlplane/health/judge.h"
 
+#include "base/number.h"
 #include "base/os/clock.h"
 
-#define HASTE    4u // times as often, while the state is changing
-#define FIRST_NS (1ull * NANOSECONDS_PER_SECOND)
+#define HASTE      4u // times as often, while the state is changing
+#define TIMEOUT_NS NANOSECONDS_PER_SECOND
+#define FIRST_NS   (1ull * NANOSECONDS_PER_SECOND)
 
 const char *health_state_text(enum health_state state)
 {
@@ -24,6 +26,11 @@ bool judge_take(struct judge *judge, const struct config_health *how, bool good)
         return false;
     *judge = (struct judge){.state = found};
     return true;
+}
+
+uint64_t judge_timeout_ns(const struct config_health *how)
+{
+    return how->timeout_ns ? how->timeout_ns : min_u64(TIMEOUT_NS, how->interval_ns);
 }
 
 // What is not known yet does not wait for a long interval.

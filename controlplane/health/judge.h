@@ -24,6 +24,9 @@ struct judge {
 // the first good check.
 bool judge_take(struct judge *judge, const struct config_health *how, bool good);
 
+// Returns `timeout`, or its default without the round trips.
+uint64_t judge_timeout_ns(const struct config_health *how);
+
 // How long until the next check. A tenth to a fifth is added at random, so that servers that were
 // asked together once are not for ever.
 uint64_t judge_pause_ns(const struct judge *judge, const struct config_health *how,

@@ -2,6 +2,8 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <linux/tcp.h>
+#include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
@@ -9,8 +11,12 @@
 
 #include "base/os/clock.h"
 #include "base/os/shortage.h"
+#include "controlplane/health/judge.h"
 
 #define EVENTS_MAX 16 // in a turn: others of the loop wait for its end
+
+// Extend the default timeout. HTTPS needs up to 4 round trips, a PostgreSQL login over TLS 7.
+#define TIMEOUT_TRIPS 8u
 
 enum error probes_create(probes_done *done, void *context, struct probes **probes)
 {
@@ -79,6 +85,23 @@ void probe_end(struct probe *probe, const char *why, uint64_t now_ns)
                  now_ns - probe->began_ns);
 }
 
+// Returns 0 unless a TCP handshake has succeeded, so a server that is gone gets no extra time.
+static uint64_t round_trip_ms(int fd)
+{
+    struct tcp_info info = {.tcpi_min_rtt = 0};
+    getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof(info)});
+    return info.tcpi_min_rtt == UINT32_MAX ? 0 : info.tcpi_min_rtt / 1000;
+}
+
+bool probe_is_late(struct probe *probe, int fd, uint64_t now_ns)
+{
+    if (probe->may_extend && now_ns >= probe->began_ns + probe->timeout_ns) {
+        probe->may_extend = false;
+        probe->timeout_ns += TIMEOUT_TRIPS * round_trip_ms(fd) * NANOSECONDS_PER_MILLISECOND;
+    }
+    return now_ns >= probe->began_ns + probe->timeout_ns;
+}
+
 void probe_end_timed_out(struct probe *probe, uint64_t now_ns)
 {
     char why[PROBE_WHY_SIZE];
@@ -131,7 +154,8 @@ enum error probes_begin(struct probes *probes, const struct probe_request *reque
     probe->is_shortage = false;
     probe->socket_error = 0;
     probe->began_ns = now_ns;
-    probe->timeout_ns = request->how->timeout_ns;
+    probe->may_extend = request->how->timeout_ns == 0;
+    probe->timeout_ns = judge_timeout_ns(request->how);
     probes->under_way++;
     probes->handshakes += probe_uses_tls(check);
     probes->scripts += check == CONFIG_HEALTH_SCRIPT;
@@ -157,13 +181,13 @@ int probes_fd(const struct probes *probes)
 // An earlier event of the same turn may have ended the check.
 static void turn_own(struct probe *probe, uint64_t now_ns)
 {
-    if (probe->driver && probe->driver->turn)
+    if (probe->driver)
         probe->driver->turn(probe, now_ns);
 }
 
 static uint64_t deadline_ns(const struct probe *probe)
 {
-    return probe->driver && probe->driver->turn ? probe->driver->deadline_ns(probe) : UINT64_MAX;
+    return probe->driver ? probe->driver->deadline_ns(probe) : UINT64_MAX;
 }
 
 uint64_t probes_turn(struct probes *probes, uint64_t now_ns)

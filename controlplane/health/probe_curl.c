@@ -16,7 +16,8 @@
 #define URL_SIZE      1024u
 #define HEADER_SIZE   1536u
 #define PLACE_SIZE    320u
-#define AUTHORITIES_S 60L // for so long a changed file of authorities is not seen
+#define CONNECT_MAX_S 3600L // above any `timeout`, unlike libcurl's default
+#define AUTHORITIES_S 60L   // for so long a changed file of authorities is not seen
 
 // ---- Where libcurl's sockets and times are watched.
 
@@ -136,6 +137,7 @@ static curl_socket_t open_socket(void *context, curlsocktype purpose, struct cur
     struct probe *probe = context;
     int fd = probe_open_socket(probe, address->family, address->socktype);
     probe->socket_error = fd < 0 ? errno : 0;
+    probe->curl_fd = fd;
     return fd;
 }
 
@@ -192,7 +194,7 @@ static void set_trust(struct probe *probe, const struct config_server_connection
 
 // The data plane also trusts CAs that are only in the system's CA directory. OpenSSL loads those on
 // demand, so a second attempt with the directory alone is cheap. Returns true if it has started.
-static bool retry_with_ca_directory(struct probe *probe)
+static bool retry_with_ca_directory(struct probe *probe, uint64_t now_ns)
 {
     CURLM *multi = probe->probes->groups[probe->group].multi;
     char *directory = NULL;
@@ -200,6 +202,7 @@ static bool retry_with_ca_directory(struct probe *probe)
     if (!probe->may_use_ca_directory || !directory)
         return false;
     probe->may_use_ca_directory = false;
+    probe->timeout_ns += now_ns - probe->began_ns; // the first attempt does not count
     probe->ca_failure = strdup(probe->why);
     curl_multi_remove_handle(multi, probe->curl);
     curl_easy_setopt(probe->curl, CURLOPT_CAINFO, NULL);
@@ -278,6 +281,7 @@ static enum error probe_curl_begin(struct probe *probe, const struct probe_reque
     bool asks = probe->check != CONFIG_HEALTH_TLS;
     curl_easy_reset(curl);
     probe->why[0] = '\0';
+    probe->curl_fd = -1;
     curl_easy_setopt(curl, CURLOPT_PRIVATE, probe);
     curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, probe->why);
     curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
@@ -288,8 +292,7 @@ static enum error probe_curl_begin(struct probe *probe, const struct probe_reque
     curl_easy_setopt(curl, CURLOPT_DNS_CACHE_TIMEOUT, 0L); // each request walks all of the cache
     curl_easy_setopt(curl, CURLOPT_FRESH_CONNECT, 1L);
     curl_easy_setopt(curl, CURLOPT_FORBID_REUSE, 1L);
-    curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS,
-                     (long)(probe->timeout_ns / NANOSECONDS_PER_MILLISECOND));
+    curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT, CONNECT_MAX_S);
     if (asks)
         set_request(probe, request->how);
     else
@@ -372,7 +375,7 @@ static void end(CURL *curl, CURLcode code, uint64_t now_ns)
     bool stopped = code == CURLE_WRITE_ERROR; // by take_body()
     int number = find_errno(probe, code);
     probe->is_shortage = probe_is_shortage(probe, number);
-    if (is_untrusted(code) && !probe->is_shortage && retry_with_ca_directory(probe))
+    if (is_untrusted(code) && !probe->is_shortage && retry_with_ca_directory(probe, now_ns))
         return;
     if (code == CURLE_OPERATION_TIMEDOUT && !probe->is_shortage)
         probe_end_timed_out(probe, now_ns);
@@ -403,5 +406,16 @@ void probe_curl_turn(struct probe_group *group, int fd, uint32_t events, uint64_
     }
 }
 
-const struct probe_driver probe_curl_driver = {.begin = probe_curl_begin,
-                                               .clear = probe_curl_clear};
+static void probe_curl_expire(struct probe *probe, uint64_t now_ns)
+{
+    if (probe_is_late(probe, probe->curl_fd, now_ns))
+        end(probe->curl, CURLE_OPERATION_TIMEDOUT, now_ns);
+}
+
+static uint64_t probe_curl_deadline_ns(const struct probe *probe)
+{
+    return probe->began_ns + probe->timeout_ns;
+}
+
+const struct probe_driver probe_curl_driver = {probe_curl_begin, probe_curl_expire,
+                                               probe_curl_deadline_ns, probe_curl_clear};

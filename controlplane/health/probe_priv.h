@@ -49,6 +49,7 @@ struct probe {
     uint64_t key;
     uint64_t began_ns;
     uint64_t timeout_ns;
+    bool may_extend; // `timeout_ns` is the default, and lacks the round trips
     struct probe_via via;
     struct ip_address address;  // of the server, unless it has a path
     bool is_shortage;           // the check has failed because this machine lacks something
@@ -63,6 +64,7 @@ struct probe {
     struct probe_grpc grpc;
     bool needs_http2;
     int socket_fd;    // owned; -1: none
+    int curl_fd;      // borrowed from libcurl; -1: none
     int socket_error; // errno of a socket() or connect() that failed at once
     bool sending;
     uint8_t payload[PROBE_PROXY_HEADER_SIZE + CONFIG_HEALTH_SEND_MAX];
@@ -122,6 +124,8 @@ static inline bool probe_uses_grpc(enum config_health_check check)
 bool probe_watch(const struct probe *probe, int fd, uint32_t events);
 // Returns the name for SNI and the Host header, or `fallback` if there is none.
 const char *probe_host_name(const struct probe_request *request, const char *fallback);
+// Returns true if the check's time is over. The round trips of its socket `fd` extend a default.
+bool probe_is_late(struct probe *probe, int fd, uint64_t now_ns);
 void probe_end_timed_out(struct probe *probe, uint64_t now_ns);
 
 // `why`: NULL where all was well.

@@ -146,7 +146,7 @@ static void probe_socket_turn(struct probe *probe, uint64_t now_ns)
                                               : receive_reply(probe);
     if (outcome != pending)
         probe_end(probe, outcome == passed ? NULL : outcome, now_ns);
-    else if (now_ns < probe->began_ns + probe->timeout_ns)
+    else if (!probe_is_late(probe, probe->socket_fd, now_ns))
         return;
     else if (!probe->sending && !probe->cgi && probe->answer.wanted_size == 0)
         probe_end(probe, NULL, now_ns); // the datagram was not rejected

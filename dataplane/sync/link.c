@@ -1,5 +1,6 @@
 #include "dataplane/sync/link.h"
 
+#include "base/number.h"
 #include "dataplane/packet/flow/record.h"
 
 #define MAGIC   0x5753U // "WS"
@@ -78,10 +79,10 @@ static void follow_timers(struct sync_link *link, uint64_t now_ms)
     if (link->connected && now_ms - link->heard_ms >= SYNC_SILENCE_MS) {
         link->connected = false;
         restart_stream(link);
-    } else if (now_ms - link->progress_ms >= SYNC_SILENCE_MS) {
+    } else if (now_ms - link->progress_ms >= SYNC_SILENCE_MS + link->round_trip_ms) {
         restart_stream(link);
         link->progress_ms = link->retransmit_ms = now_ms;
-    } else if (now_ms - link->retransmit_ms >= SYNC_HEARTBEAT_MS) {
+    } else if (now_ms - link->retransmit_ms >= SYNC_HEARTBEAT_MS + link->round_trip_ms) {
         link->next = link->oldest;
         link->retransmit_ms = now_ms;
     }
@@ -114,6 +115,7 @@ size_t sync_link_poll(struct sync_link *link, uint64_t now_ms,
     if (link->timed_counter == 0) {
         link->timed_counter = link->counter + 1;
         link->timed_ms = now_ms;
+        link->is_timing_batch = batch;
     }
     return encode(link, &header, batch, datagram);
 }
@@ -197,6 +199,16 @@ static void take_ack(struct sync_link *link, const struct header *header, uint64
     }
 }
 
+// A loss makes a sample too long, never too short, so the estimate falls at once and rises slowly.
+// The echo of a heartbeat waits for the peer's next heartbeat.
+static void note_round_trip(struct sync_link *link, uint64_t sample_ms)
+{
+    if (sample_ms < link->round_trip_ms)
+        link->round_trip_ms = sample_ms;
+    else if (link->is_timing_batch)
+        link->round_trip_ms += (min_u64(sample_ms, SYNC_SILENCE_MS) - link->round_trip_ms) / 4;
+}
+
 static void take_payload(struct sync_link *link, const struct header *header, struct span payload)
 {
     if ((int32_t)(header->oldest - link->expected) > 0) { // the stream has restarted
@@ -243,6 +255,7 @@ enum sync_verdict sync_link_receive(struct sync_link *link, struct span datagram
         link->connected = true;
     }
     if (link->timed_counter != 0 && header.echo_counter >= link->timed_counter) {
+        note_round_trip(link, now_ms - link->timed_ms);
         link->fresh_ms = link->timed_ms;
         link->timed_counter = 0;
     }

@@ -23,7 +23,7 @@
 
 #define SYNC_REORDER_MAX 256U // a datagram may arrive after this many later ones
 
-#define SYNC_HEARTBEAT_MS 100U // also the retransmission timeout
+#define SYNC_HEARTBEAT_MS 100U // also the retransmission timeout, plus the round trip
 #define SYNC_SILENCE_MS   1000U
 
 // What the sender of a datagram says about itself.
@@ -62,6 +62,8 @@ struct sync_link {
     uint64_t hello_nonce, hello_counter;  // of a datagram that awaits a reply; 0: none
     uint64_t heard_ms;
     uint64_t timed_counter, timed_ms; // of a datagram whose echo is awaited; 0: none
+    bool is_timing_batch;             // that datagram has a batch, so the peer replies at once
+    uint64_t round_trip_ms;           // 0: unknown
     uint64_t fresh_ms;                // the peer's latest datagram was sent after this time
     bool connected;                   // each side hears the other
     uint8_t peer_flags;

@@ -30,6 +30,7 @@ gate = {
   'control/members': [40, 'controlplane/cluster controlplane/coordination'],
   'control/going_back': [40, 'controlplane/cluster controlplane/commit controlplane/daemon/node'],
   'control/outages': [30, 'controlplane/cluster controlplane/daemon'],
+  'control/health_distance': [10, 'controlplane/health'],
   'control/regions': [35, 'controlplane/cluster controlplane/daemon/node controlplane/cli/client'],
   'log/log_crash': [30, 'storage/log storage/device'],
   'project/soak': [60, 'tests/soak'],

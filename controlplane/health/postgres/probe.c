@@ -176,6 +176,7 @@ static void take_result(struct probe *probe, uint64_t now_ns)
     const char *message = PQresultErrorMessage(result);
     if (read_report(result, &login_of(probe)->result.report)) {
         login_of(probe)->result.outcome = POSTGRES_REPORTED;
+        login_of(probe)->result.report.took_ns = now_ns - probe->began_ns;
         probe_end(probe, NULL, now_ns);
     } else {
         fail(probe, message[0] ? message : "unexpected result of the query", now_ns);
@@ -210,7 +211,8 @@ static void probe_postgres_turn(struct probe *probe, uint64_t now_ns)
         probe_end(probe, "the socket's name is not .s.PGSQL.PORT, or its path has a comma", now_ns);
         return;
     }
-    if (!probe->socket_error && now_ns >= probe->began_ns + probe->timeout_ns) {
+    if (!probe->socket_error &&
+        probe_is_late(probe, PQsocket(login_of(probe)->connection), now_ns)) {
         probe_end_timed_out(probe, now_ns);
         return;
     }

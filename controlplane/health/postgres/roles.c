@@ -100,7 +100,7 @@ static const struct postgres_server *find_source(const struct postgres_server *s
 }
 
 // A replica of a busy primary is usually ahead of that primary's last report. Only a query that ran
-// after the replica's can prove a divergence. No check takes longer than `timeout_ns`.
+// after the replica's can prove a divergence. A check of a distant source can outlast `timeout_ns`.
 static void trace_lineage(struct postgres_server *server, uint64_t timeout_ns)
 {
     const struct postgres_server *source = find_source(server);
@@ -110,7 +110,8 @@ static void trace_lineage(struct postgres_server *server, uint64_t timeout_ns)
     if (lineage->source != source->report.instance)
         *lineage = (struct postgres_lineage){.source = source->report.instance};
     if (lineage->position > source->report.position) {
-        lineage->has_diverged |= source->report_ns >= lineage->seen_ns + timeout_ns;
+        lineage->has_diverged |=
+            source->report_ns >= lineage->seen_ns + MAX(timeout_ns, source->report.took_ns);
         return;
     }
     bool is_ahead = server->report.position > source->report.position;
@@ -157,7 +158,7 @@ void postgres_take_report(struct postgres_server *server, const struct config_he
     if (is_primary && !server->is_contested)
         server->sole_ns = now_ns;
     if (report->role == POSTGRES_REPLICA) {
-        trace_lineage(server, how->timeout_ns);
+        trace_lineage(server, judge_timeout_ns(how));
         trace_backlog(server);
     } else {
         add_sample(server, how->postgres.max_lag_ns);

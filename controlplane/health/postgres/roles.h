@@ -27,6 +27,7 @@ struct postgres_report {
     uint64_t system;   // the system identifier, which a primary shares with its replicas
     uint64_t timeline; // 0 for a replica
     uint64_t received; // of the WAL, by a replica that is streaming; otherwise 0
+    uint64_t took_ns;  // of the whole check
 };
 
 enum postgres_outcome {

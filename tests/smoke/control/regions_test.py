@@ -7,11 +7,11 @@ import sys
 
 import harness
 from cluster import Cluster, in_namespaces
-from lab import PATIENCE
+from lab import PATIENCE, PROGRAMS
 from nodes import MEMBERS, text_of
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../soak"))
-import link  # noqa: E402 pylint: disable=wrong-import-position
+sys.path.append(os.path.join(os.path.dirname(os.path.dirname(PROGRAMS)), "soak"))
+import link  # noqa: E402
 
 ROUND_TRIP_MS = 150
 

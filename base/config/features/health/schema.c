@@ -205,9 +205,9 @@ static const struct schema_field health_fields[] = {
      AT(config_health, timeout_ns),
      .least = 10 * MILLISECOND,
      .most = 600 * SECOND,
-     .initial = "1s",
-     .help = "Time after which a check fails. The default is lowered to a shorter `interval`, "
-             "which counts from the end of a check."},
+     .absent = "1s plus 8 round trips",
+     .help = "Time after which a check fails. A shorter `interval`, which counts from the end of a "
+             "check, replaces the default's 1s."},
     {.key = "rise",
      .type = SCHEMA_COUNT,
      AT(config_health, rise),

@@ -154,9 +154,6 @@ static void check_health(struct reader *reader, struct config_health *health)
         warn_of_disabled_check(reader, health);
         return;
     }
-    if (health->timeout_ns > health->interval_ns && !validate_given(reader, &health->timeout_ns) &&
-        !validate_is_bad(reader, &health->interval_ns))
-        health->timeout_ns = health->interval_ns;
     check_script(reader, health);
     if (health->body_md5 && strspn(health->body_md5, "0123456789abcdefABCDEF") != 32)
         complain(reader, validate_node_of(reader, &health->body_md5, health),

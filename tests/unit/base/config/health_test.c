@@ -116,10 +116,8 @@ static void via_vip_checks_at_most_4095_servers(void **state)
     assert_reported(text, ERROR_INVALID, "at most 4095");
 }
 
-static void defaults_and_old_names(void **state)
+static void old_names(void **state)
 {
-    assert_same_config(HEALTH("check: tcp, interval: 500ms"),
-                       HEALTH("check: tcp, interval: 500ms, timeout: 500ms"));
     assert_same_config(BACKEND("discover: {srv: a, hold: 5s, alarm: 50}"),
                        BACKEND("discover: {srv: a, removal-delay: 5s, max-removed-percent: 50}"));
 }
@@ -132,7 +130,7 @@ int main(void)
         cmocka_unit_test(malformed_payloads_and_headers_are_refused),
         cmocka_unit_test(via_vip_is_refused_where_it_cannot_work),
         cmocka_unit_test(via_vip_checks_at_most_4095_servers),
-        cmocka_unit_test(defaults_and_old_names),
+        cmocka_unit_test(old_names),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -155,6 +155,45 @@ static void test_a_peer_that_takes_nothing_loses_its_queue(void **state)
     assert_int_equal(sync_link_space(&nodes[0].link), SYNC_QUEUE);
 }
 
+// Node 0 queues a record every 500 ms, and datagrams take `delay_ms` in each direction. Returns how
+// many batches it has sent in the last 10 s of 30.
+static uint32_t count_batches_at_distance(uint32_t delay_ms)
+{
+    static struct flight {
+        struct datagram datagram;
+        uint64_t due_ms;
+        size_t to;
+    } flights[RECORDED_MAX];
+    size_t first = 0, end = 0;
+    uint32_t batches = 0;
+    for (uint32_t ms = 0; ms < 30000; ms++, now_ms++) {
+        if (ms % 500 == 0)
+            queue_records(&nodes[0], 1);
+        for (size_t from = 0; from < 2; from++) {
+            struct flight flight = {.due_ms = now_ms + delay_ms, .to = 1 - from};
+            struct datagram *datagram = &flight.datagram;
+            while ((datagram->size = sync_link_poll(&nodes[from].link, now_ms, datagram->bytes))) {
+                batches += ms >= 20000 && datagram->size > SYNC_HEADER_SIZE + SYNC_MAC_SIZE;
+                assert_true(end < RECORDED_MAX);
+                flights[end++] = flight;
+            }
+        }
+        for (; first < end && flights[first].due_ms <= now_ms; first++)
+            receive(&nodes[flights[first].to], &flights[first].datagram);
+    }
+    return batches;
+}
+
+static void test_a_distant_peer_gets_each_batch_once(void **state)
+{
+    start(1);
+    connect_both();
+    assert_int_equal(count_batches_at_distance(150), 20);
+    assert_int_equal(nodes[1].received, nodes[0].sent);
+    count_batches_at_distance(0);
+    assert_in_range(nodes[0].link.round_trip_ms, 0, 2);
+}
+
 static void replay(uint32_t count)
 {
     const uint32_t received = nodes[1].received;
@@ -212,6 +251,7 @@ int main(void)
         cmocka_unit_test(test_records_arrive_once_and_in_order),
         cmocka_unit_test(test_an_outage_in_one_direction_restarts_both_streams),
         cmocka_unit_test(test_a_peer_that_takes_nothing_loses_its_queue),
+        cmocka_unit_test(test_a_distant_peer_gets_each_batch_once),
         cmocka_unit_test(test_recordings_change_nothing),
         cmocka_unit_test(test_altered_datagrams_are_rejected),
     };
