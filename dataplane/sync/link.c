@@ -115,7 +115,10 @@ size_t sync_link_poll(struct sync_link *link, uint64_t now_ms,
     if (link->timed_counter == 0) {
         link->timed_counter = link->counter + 1;
         link->timed_ms = now_ms;
-        link->is_timing_batch = batch;
+    }
+    if (batch && link->batch_counter == 0) {
+        link->batch_counter = link->counter + 1;
+        link->batch_ms = now_ms;
     }
     return encode(link, &header, batch, datagram);
 }
@@ -200,12 +203,11 @@ static void take_ack(struct sync_link *link, const struct header *header, uint64
 }
 
 // A loss makes a sample too long, never too short, so the estimate falls at once and rises slowly.
-// The echo of a heartbeat waits for the peer's next heartbeat.
 static void note_round_trip(struct sync_link *link, uint64_t sample_ms)
 {
     if (sample_ms < link->round_trip_ms)
         link->round_trip_ms = sample_ms;
-    else if (link->is_timing_batch)
+    else
         link->round_trip_ms += (min_u64(sample_ms, SYNC_SILENCE_MS) - link->round_trip_ms) / 4;
 }
 
@@ -255,9 +257,12 @@ enum sync_verdict sync_link_receive(struct sync_link *link, struct span datagram
         link->connected = true;
     }
     if (link->timed_counter != 0 && header.echo_counter >= link->timed_counter) {
-        note_round_trip(link, now_ms - link->timed_ms);
         link->fresh_ms = link->timed_ms;
         link->timed_counter = 0;
+    }
+    if (link->batch_counter != 0 && header.echo_counter >= link->batch_counter) {
+        note_round_trip(link, now_ms - link->batch_ms);
+        link->batch_counter = 0;
     }
     take_ack(link, &header, now_ms);
     take_payload(link, &header, payload);

@@ -62,7 +62,7 @@ struct sync_link {
     uint64_t hello_nonce, hello_counter;  // of a datagram that awaits a reply; 0: none
     uint64_t heard_ms;
     uint64_t timed_counter, timed_ms; // of a datagram whose echo is awaited; 0: none
-    bool is_timing_batch;             // that datagram has a batch, so the peer replies at once
+    uint64_t batch_counter, batch_ms; // likewise for one with a batch, which is echoed at once
     uint64_t round_trip_ms;           // 0: unknown
     uint64_t fresh_ms;                // the peer's latest datagram was sent after this time
     bool connected;                   // each side hears the other

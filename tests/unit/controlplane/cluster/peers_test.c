@@ -15,6 +15,7 @@
 
 #define TURNS_MAX 1000
 #define KIND      7
+#define EXPRESS   8
 #define LARGE     (3u << 20)
 
 struct member {
@@ -26,7 +27,7 @@ struct member {
     struct peer_address address;
     char text[32];     // the same
     const char *knows; // the only other name
-    uint32_t received, next;
+    uint32_t received, next, express;
     size_t bytes;
 };
 
@@ -38,6 +39,10 @@ static void received(void *context, uint64_t from, uint8_t kind, struct span mes
 {
     struct member *member = context;
     assert_true(from == 3 - member->id);
+    if (kind == EXPRESS) {
+        member->express++;
+        return;
+    }
     assert_int_equal(kind, KIND);
     assert_true(load_be32(message.data) >= member->next); // in order, none twice
     member->next = load_be32(message.data) + 1;
@@ -162,6 +167,38 @@ static void a_clusters_whole_state_is_one_message(void **state)
     assert_true(b.bytes == 65u << 20);
 }
 
+static void send_express(void)
+{
+    peers_send_express(a.peers, b.id, EXPRESS, span_of("x", 1));
+}
+
+static void an_express_message_overtakes_and_is_repeated_only_during_bulk(void **state)
+{
+    send_one(&a, &b, 0, 4);
+    send_one(&b, &a, 0, 4);
+    AWAIT((send_express(), b.express > 0));
+    AWAIT(peers_counters(b.peers)->received == peers_counters(a.peers)->sent);
+    assert_false(peers_sends_bulk(a.peers, b.id));
+
+    uint32_t before = b.express;
+    send_one(&a, &b, 1, 65u << 20);
+    send_express();
+    AWAIT(b.express == before + 1 && peers_receives_bulk(b.peers, a.id));
+    assert_true(peers_sends_bulk(a.peers, b.id));
+    AWAIT((peers_repeat_express(b.peers), b.express > before + 1));
+    assert_int_equal(b.received, 1);
+
+    while (b.received + peers_counters(a.peers)->lost < 2)
+        transport_turn(transport, clock_monotonic_ns() + NANOSECONDS_PER_MILLISECOND);
+    assert_false(peers_receives_bulk(b.peers, a.id));
+    before = b.express;
+    peers_repeat_express(b.peers);
+    peers_repeat_express(b.peers);
+    assert_int_equal(b.express, before);
+    assert_int_equal(b.received, 2);
+    assert_int_equal(peers_counters(a.peers)->connected, 1);
+}
+
 // Whatever was under way is lost, and what is sent later arrives.
 static void who_comes_back_is_found_again(void **state)
 {
@@ -238,6 +275,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(messages_arrive_in_order_both_ways, begin, end),
         cmocka_unit_test_setup_teardown(a_clusters_whole_state_is_one_message, begin, end),
+        cmocka_unit_test_setup_teardown(
+            an_express_message_overtakes_and_is_repeated_only_during_bulk, begin, end),
         cmocka_unit_test_setup_teardown(who_comes_back_is_found_again, begin, end),
         cmocka_unit_test_setup_teardown(who_speaks_from_another_address_is_reached_there, begin,
                                         end),
