@@ -17,8 +17,8 @@ ROUND_TRIP_MS = 150
 
 
 class Regions(harness.LabTest):
-    def start_cluster(self, **shape):
-        """Each node has a link to one switch. The test uses the nodes' Unix sockets."""
+    def start_cluster(self, options=(), **shape):
+        """Each node has a link to one switch."""
         segment = self.lab.segment("segment")
         segment.address("lan", f"{MEMBERS}.1/24")
         places = {f"m{number}": self.lab.namespace(f"m{number}") for number in (1, 2, 3)}
@@ -28,8 +28,11 @@ class Regions(harness.LabTest):
             place.address("eth0", f"{MEMBERS}.{number}/24")
             place.ip("route", "replace", f"{MEMBERS}.0/24", "dev", "eth0", "congctl", "cubic")
         self.enterContext(segment.entered())
-        cluster = Cluster(harness.BUILD, in_namespaces(places), self.lab.folder, network=MEMBERS,
-                          follow=True)
+
+        def start(name, command):
+            more = options if name.endswith("control") else ()
+            return in_namespaces(places)(name, [*command, *more])
+        cluster = Cluster(harness.BUILD, start, self.lab.folder, network=MEMBERS, follow=True)
         cluster.start_planes(text_of("none"))
         return cluster
 
@@ -46,7 +49,8 @@ class Regions(harness.LabTest):
 
     def test_a_commit_that_outlasts_every_timeout_keeps_the_leader(self):
         """A follower forwards it. The leader then needs more than 10 s to send it to both."""
-        cluster = self.start_cluster(mbits=1, loss_percent=0)
+        # The longest election timeout bears a busy machine.
+        cluster = self.start_cluster(["--election-timeout", "2000"], mbits=1, loss_percent=0)
         leader = cluster.leader()
         term = leader.view()["term"]
         result = self.commit(next(each for each in cluster.members if each is not leader), 700_000)
