@@ -6,7 +6,7 @@
 #include "controlplane/cluster/cluster_priv.h"
 
 #define SAMPLE_MS 50u
-#define WAKE_MS   125u // more than a heartbeat period, so only a silence causes a turn
+#define WAKE_MS   125u  // more than a heartbeat period, so only a silence causes a turn
 #define NOTICE_MS 1000u // for which the leader's notice holds, as its next pulse may be late
 
 static bool is_exchanging(const struct cluster *cluster, uint64_t id)
@@ -41,13 +41,18 @@ void bulk_turn(struct cluster *cluster)
     if (!was_in_transit || !bulk->is_in_transit)
         return;
     bulk->total_ms += elapsed_ms;
-    bulk->waits_until_ms = cluster->now_ms + CLUSTER_WAIT_MS;
+    bulk->last_ms = cluster->now_ms;
     asks_postpone(cluster, elapsed_ms);
 }
 
 uint64_t bulk_wake_ms(const struct cluster *cluster)
 {
     return cluster->roster.count > 1 ? cluster->bulk.sampled_ms + WAKE_MS : UINT64_MAX;
+}
+
+bool bulk_was_within(const struct cluster *cluster, uint64_t ms)
+{
+    return cluster->bulk.last_ms != 0 && cluster->now_ms < cluster->bulk.last_ms + ms;
 }
 
 bool bulk_delays_commit(const struct cluster *cluster)
@@ -64,7 +69,7 @@ void bulk_hear_notice(struct cluster *cluster)
 struct cluster_bulk cluster_bulk(const struct cluster *cluster)
 {
     return (struct cluster_bulk){.total_ms = cluster->bulk.total_ms,
-                                 .is_recent = cluster->now_ms < cluster->bulk.waits_until_ms,
+                                 .is_recent = bulk_was_within(cluster, CLUSTER_WAIT_MS),
                                  .has_uncommitted = replica_has_uncommitted(cluster->replica)};
 }
 

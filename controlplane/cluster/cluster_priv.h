@@ -101,7 +101,7 @@ struct bulk {
     uint64_t sampled_ms;
     bool is_in_transit; // at that time
     uint64_t total_ms;
-    uint64_t waits_until_ms;
+    uint64_t last_ms;        // when `total_ms` last grew; 0: never
     uint64_t notice_ends_ms; // the leader has said that a commit waits for large data
 };
 
@@ -186,6 +186,7 @@ void asks_submit(struct cluster *cluster, struct span command);
 // bulk.c
 void bulk_turn(struct cluster *cluster);
 uint64_t bulk_wake_ms(const struct cluster *cluster);
+bool bulk_was_within(const struct cluster *cluster, uint64_t ms);
 bool bulk_delays_commit(const struct cluster *cluster); // of this leader
 void bulk_hear_notice(struct cluster *cluster);
 

@@ -21,6 +21,9 @@
 // A guard for this version's lasting state would also stop 0.3.0 and 0.4.0, which can read it.
 #define VERSION_UNGUARDED CLUSTER_VERSION_ERASE
 #define RETRY_MS          2000u
+// A node that has just received a snapshot needs the entries after it. If they were compacted, a
+// slow node would get one snapshot after another.
+#define CATCH_UP_MS 3000u
 
 static uint32_t entry_version(const struct cluster *cluster, const struct entry *entry)
 {
@@ -88,7 +91,7 @@ void rollback_turn(struct cluster *cluster)
     if (journal_counts(cluster->journal)->base >= needed_base) {
         guard->version = 0;
     } else if (applied >= needed_base && applied != guard->checked_index &&
-               cluster->now_ms >= guard->compact_ms) {
+               cluster->now_ms >= guard->compact_ms && !bulk_was_within(cluster, CATCH_UP_MS)) {
         guard->checked_index = applied;
         if (machines_state_version(cluster->machines) <= VERSION_UNGUARDED) {
             replica_compact(cluster->replica);
