@@ -14,29 +14,14 @@
 #include "base/transport/tls/tls.h"
 #include "controlplane/cluster/identity.h"
 #include "controlplane/cluster/inbox.h"
+#include "controlplane/cluster/peers_priv.h"
 
-#define RETRY_NS          (200ull * NANOSECONDS_PER_MILLISECOND)
-#define SILENCE_MS        3000u // without an acknowledgement, until a connection is closed
-#define SILENCE_TRIPS     8u    // are added: TCP's backoff needs about 7 for three retransmissions
-#define BULK_BYTES        8192u
-#define GREETING_NS       (10ull * NANOSECONDS_PER_SECOND)
-#define VISITORS_MAX      (3 * PEERS_MAX)
-#define QUESTION_SIZE_MAX 1024u
-#define ANSWER_SIZE_MAX   8192u
-#define EXPRESS_SIZE_MAX  128u
-#define ADDRESS_SIZE_MAX  63u
-
-// The first message of a connection says who speaks to whom, or that a stranger asks.
-#define GREETING_MEMBER   1u
-#define GREETING_ASK      2u
-#define GREETING_REJECTED 3u // in reply to GREETING_ASK, with a message
-#define GREETING_LATER    4u // likewise, for a transient cause
-#define GREETING_VERSION  1u
-#define GREETING_SIZE     17u // version, from, to; then the address of who speaks, as a text
-
-// A zero and a byte of flags follow the address. Releases up to 0.5.0 ignore both.
-#define GREETING_TAKES_EXPRESS 1u
-#define GREETING_IS_EXPRESS    2u
+#define SILENCE_MS       3000u // without an acknowledgement, until a connection is closed
+#define SILENCE_TRIPS    8u    // are added: TCP's backoff needs about 7 for three retransmissions
+#define BULK_BYTES       8192u
+#define VISITORS_MAX     (3 * PEERS_MAX)
+#define EXPRESS_SIZE_MAX 128u
+#define ADDRESS_SIZE_MAX 63u
 
 // A message on its way out.
 struct letter {
@@ -103,8 +88,7 @@ static void letter_sent(struct buffer_lent *lent)
     free(lent);
 }
 
-// The first byte of a message is its kind.
-static struct letter *write_letter(uint8_t kind, struct span message)
+struct letter *letter_write(uint8_t kind, struct span message)
 {
     struct letter *letter = malloc(sizeof(*letter) + INBOX_SIZE_BYTES + 1 + message.size);
     if (!letter)
@@ -120,7 +104,7 @@ static struct letter *write_letter(uint8_t kind, struct span message)
     return letter;
 }
 
-static void post(struct connection *connection, struct letter *letter)
+void letter_post(struct connection *connection, struct letter *letter)
 {
     struct piece piece = {.buffer = &letter->lent.buffer, .size = letter->size};
     connection_send(connection, &piece, 1);
@@ -174,7 +158,7 @@ static void flush(struct peer *peer)
             peer->end = &peer->first;
         peer->queued_bytes -= letter->size;
         peer->peers->counters.sent++;
-        post(peer->connection, letter);
+        letter_post(peer->connection, letter);
     }
 }
 
@@ -194,12 +178,12 @@ static void on_reached(struct connection *connection)
     size += 2;
     greeting[GREETING_SIZE + size - 1] =
         peer->is_express ? GREETING_IS_EXPRESS : GREETING_TAKES_EXPRESS;
-    struct letter *letter = write_letter(GREETING_MEMBER, span_of(greeting, GREETING_SIZE + size));
+    struct letter *letter = letter_write(GREETING_MEMBER, span_of(greeting, GREETING_SIZE + size));
     if (!letter) {
         part(peer);
         return;
     }
-    post(connection, letter);
+    letter_post(connection, letter);
     connection_expire(peer->peers->transport, connection, 0);
     peer->reached = true;
     peer->reached_ms = clock_monotonic_ns() / NANOSECONDS_PER_MILLISECOND;
@@ -268,18 +252,11 @@ static bool same_place(const struct peer_address *a, const struct peer_address *
     return a->port == b->port && memcmp(&a->address, &b->address, sizeof(a->address)) == 0;
 }
 
-// Returns PEERS_MAX if there is no such peer.
-static uint32_t index_of(const struct peers *peers, uint64_t id)
+static struct peer *find_peer(struct peers *peers, uint64_t id)
 {
     uint32_t i = 0;
     while (i < PEERS_MAX && peers->peers[i].address.id != id)
         i++;
-    return i;
-}
-
-static struct peer *find_peer(struct peers *peers, uint64_t id)
-{
-    uint32_t i = index_of(peers, id);
     return i < PEERS_MAX ? &peers->peers[i] : NULL;
 }
 
@@ -371,7 +348,7 @@ void peers_send(struct peers *peers, const struct peer_address *to, uint8_t kind
     if (!peer->connection && peer->used_ns >= peer->retry_ns)
         reach(peer);
     bool room = peer->connection && peer->queued_bytes < PEERS_QUEUE_BYTES_MAX;
-    struct letter *letter = room ? write_letter(kind, message) : NULL;
+    struct letter *letter = room ? letter_write(kind, message) : NULL;
     if (!letter) {
         peers->counters.lost++;
         return;
@@ -398,22 +375,22 @@ void peers_send_express(struct peers *peers, uint64_t id, uint8_t kind, struct s
     struct peer *express = express_of(peer);
     if (!express->connection && transport_now_ns(peers->transport) >= express->retry_ns)
         reach(express);
-    bool has_room = express->reached && connection_room(express->connection) > 0;
-    struct letter *letter = has_room ? write_letter(kind, message) : NULL;
+    bool has_room =
+        express->connection && express->reached && connection_room(express->connection) > 0;
+    struct letter *letter = has_room ? letter_write(kind, message) : NULL;
     if (!letter)
         return;
     peers->counters.sent++;
-    post(express->connection, letter);
+    letter_post(express->connection, letter);
 }
 
 // A connection whose bytes make no progress is closed after silence_ms().
 bool peers_sends_bulk(const struct peers *peers, uint64_t id)
 {
-    uint32_t i = index_of(peers, id);
-    if (i == PEERS_MAX || !works(&peers->peers[i]))
-        return false;
-    const struct peer *peer = &peers->peers[i];
-    return peer->queued_bytes + connection_unacknowledged(peer->connection) >= BULK_BYTES;
+    for (const struct peer *peer = peers->peers; peer < peers->peers + PEERS_MAX; peer++)
+        if (peer->address.id == id && works(peer))
+            return peer->queued_bytes + connection_unacknowledged(peer->connection) >= BULK_BYTES;
+    return false;
 }
 
 static bool is_recent(const struct visitor *visitor)
@@ -513,9 +490,9 @@ static void reply_to_stranger(struct peers *peers, uint64_t number, uint8_t kind
     if (i == VISITORS_MAX)
         return; // it did not wait
     struct visitor *visitor = &peers->visitors[i];
-    struct letter *letter = write_letter(kind, text);
+    struct letter *letter = letter_write(kind, text);
     if (letter)
-        post(visitor->connection, letter);
+        letter_post(visitor->connection, letter);
     visitor->leaves = true;
     if (kind == GREETING_REJECTED)
         refuse_visitor(visitor, (const char *)text.data, "");
@@ -671,134 +648,6 @@ static void on_refused(struct listener *listener, void *context)
 }
 
 static const struct listener_user listener_user = {.accepted = on_accepted, .refused = on_refused};
-
-// ---- To be a stranger.
-
-struct question {
-    struct transport *transport;
-    struct connection *connection; // NULL: it is over
-    struct span text;
-    struct inbox inbox;
-    uint8_t *answer;
-    size_t size, got;
-    uint8_t kind;        // of the reply; 0: none arrived
-    const char *failure; // why none arrived
-};
-
-static bool take_answer(void *context, struct span message)
-{
-    struct question *question = context;
-    if (message.size - 1 <= question->size) {
-        question->kind = message.data[0];
-        question->got = message.size - 1;
-        memcpy(question->answer, message.data + 1, question->got);
-    }
-    return false;
-}
-
-static void end_question(struct connection *connection)
-{
-    struct question *question = connection->context;
-    connection_close(connection, true);
-    question->connection = NULL;
-}
-
-static void on_question_connected(struct connection *connection)
-{
-    struct question *question = connection->context;
-    struct letter *letter = write_letter(GREETING_ASK, question->text);
-    if (!letter) {
-        end_question(connection);
-        return;
-    }
-    question->failure = "that node closed the connection without a reply: see its log";
-    post(connection, letter);
-    connection_receive(connection, true);
-}
-
-static void on_question_answered(struct connection *connection, struct piece piece)
-{
-    struct question *question = connection->context;
-    bool more = inbox_take(&question->inbox, piece_span(&piece), take_answer, question);
-    buffer_release(transport_buffers(question->transport), piece.buffer);
-    if (!more)
-        end_question(connection);
-}
-
-static void on_question_failed(struct connection *connection, enum connection_fault fault)
-{
-    struct question *question = connection->context;
-    if (fault == CONNECTION_REFUSED)
-        question->failure = "connection refused: no control plane has that peer address; see "
-                            "`weirctl cluster` there";
-    else if (fault == CONNECTION_UNREACHABLE)
-        question->failure = "no route to that address: check it and the network";
-    end_question(connection);
-}
-
-static void on_question_expired(struct connection *connection)
-{
-    struct question *question = connection->context;
-    question->failure = "no reply within 10 s: check firewalls, and that the cluster has a leader";
-    end_question(connection);
-}
-
-static const struct connection_user question_user = {
-    .connected = on_question_connected,
-    .received = on_question_answered,
-    .finished = end_question,
-    .sent = on_visitor_sent,
-    .failed = on_question_failed,
-    .expired = on_question_expired,
-};
-
-static enum error explain_question(const struct question *question, char *why)
-{
-    if (question->kind == GREETING_ASK)
-        return ERROR_NONE;
-    if (question->kind == 0)
-        return error_explain(why, ERRBUF_SIZE, ERROR_REFUSED, "%s", question->failure);
-    return error_explain(why, ERRBUF_SIZE,
-                         question->kind == GREETING_LATER ? ERROR_EMPTY : ERROR_REFUSED, "%.*s",
-                         (int)question->got, (const char *)question->answer);
-}
-
-enum error peers_ask(struct transport *transport, const struct peer_address *member,
-                     const char *authority, struct span question, uint8_t *answer, size_t *size,
-                     char *why)
-{
-    uint8_t text[QUESTION_SIZE_MAX] = {GREETING_VERSION};
-    struct tls_context *tls;
-    CHECK(question.size < sizeof(text));
-    const struct tls_client_options client = {.ca_file = authority, .ignores_dates = true};
-    if (tls_context_create_client(&client, &tls, why) != ERROR_NONE)
-        return ERROR_REFUSED;
-    memcpy(text + 1, question.data, question.size);
-    struct question asked = {.transport = transport,
-                             .text = span_of(text, question.size + 1),
-                             .inbox = {.size_max = ANSWER_SIZE_MAX + 1},
-                             .answer = answer,
-                             .size = *size,
-                             .failure = "TLS handshake failed: that address is not a peer port of "
-                                        "the cluster that issued the token"};
-    struct transport_address address = transport_address_of(&member->address, member->port);
-    struct connection *below = transport_connect(transport, &address, &question_user, &asked);
-    asked.connection = below ? tls_connect(transport, tls, below, IDENTITY_ANY_MEMBER) : NULL;
-    if (asked.connection) {
-        connection_use(asked.connection, &question_user, &asked);
-        connection_expire(transport, asked.connection, clock_monotonic_ns() + GREETING_NS);
-        while (asked.connection)
-            transport_turn(transport, clock_monotonic_ns() + RETRY_NS);
-    } else {
-        asked.failure = "cannot open a socket";
-        if (below)
-            connection_close(below, true);
-    }
-    inbox_fini(&asked.inbox);
-    tls_context_release(tls);
-    *size = asked.got;
-    return explain_question(&asked, why);
-}
 
 // ---- All of them.
 
