@@ -112,11 +112,6 @@ struct connection *transport_open_local(struct transport *transport);
 bool transport_connect_local(struct connection *connection,
                              const struct transport_address *address);
 
-// Breaks a connection off when its peer has not said for so long that it got what was sent. Else
-// the kernel tries for a quarter of an hour, ever more rarely, also when the network is there
-// again. Of a TCP socket's connection.
-void transport_doubt(struct connection *connection, uint32_t silence_ms);
-
 // These return an address of a socket's connection, which may be encrypted, or zeros if it has
 // none.
 struct transport_address transport_local_address(struct connection *connection);

@@ -386,3 +386,10 @@ groups:
         annotations:
           summary: "The state disk of {{ $labels.instance }} is full."
           description: The node rejects changes until there is space.
+      - alert: WeirClusterDiskFailed
+        expr: weir_cluster_disk_failed > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The state disk of {{ $labels.instance }} has failed."
+          description: The node rejects changes. See the kernel's log, and repair the disk.

@@ -10,6 +10,7 @@
 
 #include "base/hash/random.h"
 #include "base/log.h"
+#include "base/number.h"
 #include "base/os/clock.h"
 #include "base/os/file.h"
 #include "base/os/monitor_client.h"
@@ -26,7 +27,7 @@
 #define SNAPSHOT_BYTES   (32u << 20)
 #define TRAILING_BYTES   (2u << 20)
 #define BACKLOG          64
-#define SPACE_RETRY_MS   500u
+#define DISK_RETRY_MS    500u
 
 _Static_assert(PEERS_MESSAGE_BYTES_MAX > MESSAGE_STATE_MAX + (1u << 20),
                "a snapshot is one message");
@@ -56,6 +57,13 @@ static void send_message(void *context, uint64_t to, const char *address, struct
     struct peer_address peer = {.id = to};
     if (peer_address_parse(address, &peer) == ERROR_NONE && rollback_may_send(cluster, to, message))
         peers_send(cluster->peers, &peer, CLUSTER_RAFT, message);
+}
+
+static void send_pulse(void *context, uint64_t to, struct span message)
+{
+    struct cluster *cluster = context;
+    peers_send_express(cluster->peers, to,
+                       bulk_delays_commit(cluster) ? CLUSTER_BULK : CLUSTER_PULSE, message);
 }
 
 static void apply(void *context, uint64_t index, struct span command)
@@ -128,6 +136,7 @@ static const struct replica_outside outside = {
     .append = keep_entries,
     .snapshot = keep_snapshot,
     .send = send_message,
+    .send_pulse = send_pulse,
     .apply = apply,
     .save = save,
     .restore = restore,
@@ -170,10 +179,15 @@ static void received(void *context, uint64_t from, uint8_t kind, struct span mes
 {
     struct cluster *cluster = context;
     const struct roster_member *member = roster_find(&cluster->roster, from);
+    bool is_pulse = kind == CLUSTER_PULSE || kind == CLUSTER_BULK;
     if (kind == CLUSTER_HELLO && message.size > 0)
         versions_observe_heartbeat(cluster, from, message);
     if (kind == CLUSTER_JSON)
         versions_observe_json(cluster, from);
+    if (is_pulse)
+        quorum_hear_pulse(cluster, from);
+    if (kind == CLUSTER_BULK)
+        bulk_hear_notice(cluster);
     if (kind == CLUSTER_REMOVED)
         cluster_fail(cluster, ERROR_REFUSED,
                      "this node was removed from its cluster; delete its state directory before it "
@@ -189,13 +203,13 @@ static void received(void *context, uint64_t from, uint8_t kind, struct span mes
         cluster->user->told(cluster->context, member->name, message);
     else if (kind == CLUSTER_FILE && member && cluster->user->file_message)
         cluster->user->file_message(cluster->context, member->name, message);
-    else if (cluster_lacks_space(cluster))
+    else if (cluster_disk_error(cluster))
         return; // to Raft, this node is partitioned away
     else if (kind == CLUSTER_COMMAND && member)
         asks_submit(cluster, message);
     else if (kind == CLUSTER_TRANSFER && member)
         transfer_hear(cluster, message);
-    else if (kind == CLUSTER_RAFT)
+    else if (kind == CLUSTER_RAFT || is_pulse)
         replica_receive(cluster->replica, from, message,
                         clock_monotonic_ns() / NANOSECONDS_PER_MILLISECOND);
 }
@@ -314,7 +328,7 @@ static enum error open_replica(struct cluster *cluster, const struct journal_con
 static enum error open_journal(struct cluster *cluster, bool founds, char *why)
 {
     const struct journal_options options = {.growth_max = CLUSTER_GROWTH_BYTES,
-                                            .waits_for_space = true,
+                                            .waits_for_disk = true,
                                             .lasts = lasts,
                                             .fails = journal_failed,
                                             .context = cluster};
@@ -486,24 +500,38 @@ enum cluster_knowledge cluster_knowledge(const struct cluster *cluster)
     return cluster->knowledge;
 }
 
-bool cluster_lacks_space(const struct cluster *cluster)
+enum error cluster_disk_error(const struct cluster *cluster)
 {
-    return journal_lacks_space(cluster->journal);
+    return journal_stall(cluster->journal);
+}
+
+static void log_disk(struct cluster *cluster)
+{
+    enum error error = cluster_disk_error(cluster);
+    if (error == cluster->logged_disk)
+        return;
+    if (error == ERROR_NO_SPACE)
+        log_error("state disk is full; changes are rejected until space is freed",
+                  LOG_STRING("path", cluster->folder));
+    else if (error)
+        log_error("state disk has failed; changes are rejected until a write succeeds",
+                  LOG_STRING("path", cluster->folder), LOG_STRING("remedy", CLUSTER_DISK_REMEDY));
+    else if (cluster->logged_disk == ERROR_NO_SPACE)
+        log_info("state disk has space again", LOG_STRING("path", cluster->folder));
+    else
+        log_info("state disk works again", LOG_STRING("path", cluster->folder));
+    cluster->logged_disk = error;
 }
 
 // The replica is not turned, like a process that is paused. The other nodes elect a new leader.
-static void wait_for_space(struct cluster *cluster)
+static void wait_for_disk(struct cluster *cluster)
 {
-    if (!cluster->logged_full)
-        log_error("state disk is full; changes are rejected until space is freed",
-                  LOG_STRING("path", cluster->folder));
-    cluster->logged_full = true;
     catch_up(cluster);
     asks_give_up(cluster);
     transfer_give_up(cluster);
     if (cluster->now_ms < cluster->duties_ms)
         return;
-    cluster->duties_ms = cluster->now_ms + SPACE_RETRY_MS;
+    cluster->duties_ms = cluster->now_ms + DISK_RETRY_MS;
     journal_retry(cluster->journal);
 }
 
@@ -511,15 +539,14 @@ void cluster_turn(struct cluster *cluster)
 {
     cluster->now_ms = clock_monotonic_ns() / NANOSECONDS_PER_MILLISECOND;
     quorum_turn(cluster);
-    if (cluster_lacks_space(cluster)) {
-        wait_for_space(cluster);
+    log_disk(cluster);
+    if (cluster_disk_error(cluster)) {
+        wait_for_disk(cluster);
         return;
     }
-    if (cluster->logged_full)
-        log_info("state disk has space again", LOG_STRING("path", cluster->folder));
-    cluster->logged_full = false;
     duties_turn(cluster);
     catch_up(cluster);
+    bulk_turn(cluster);
     asks_turn(cluster);
     cluster_transfer_turn(cluster);
     struct span state;
@@ -534,7 +561,9 @@ void cluster_turn(struct cluster *cluster)
 
 uint64_t cluster_wakes_ns(const struct cluster *cluster)
 {
-    uint64_t ms = cluster_lacks_space(cluster) ? UINT64_MAX : replica_wakes_ms(cluster->replica);
+    uint64_t ms = cluster_disk_error(cluster)
+                      ? UINT64_MAX
+                      : min_u64(replica_wakes_ms(cluster->replica), bulk_wake_ms(cluster));
     ms = cluster->duties_ms < ms ? cluster->duties_ms : ms; // often enough for asks and machines
     return ms * NANOSECONDS_PER_MILLISECOND;
 }
@@ -577,7 +606,7 @@ void cluster_send_json(struct cluster *cluster, const char *name, json_t *messag
 
 bool cluster_is_led(const struct cluster *cluster)
 {
-    return !cluster_lacks_space(cluster) &&
+    return !cluster_disk_error(cluster) &&
            replica_leader(cluster->replica, &(const char *){NULL}) != 0;
 }
 

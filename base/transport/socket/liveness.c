@@ -105,6 +105,17 @@ bool connection_is_in_doubt(struct connection *connection)
            connection_unanswered(connection) >= DOUBT_TIMEOUTS;
 }
 
+uint32_t connection_arrived_segments(struct connection *connection)
+{
+    return read_info(socket_below(connection)).tcpi_data_segs_in;
+}
+
+void connection_set_user_timeout(struct connection *connection, uint32_t timeout_ms)
+{
+    setsockopt(socket_below(connection)->fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms,
+               sizeof(timeout_ms));
+}
+
 uint32_t connection_round_trip_us(struct connection *connection)
 {
     const uint32_t lowest_us = read_info(socket_below(connection)).tcpi_min_rtt;

@@ -19,6 +19,14 @@ void transport_keep_alive(struct connection *connection, uint64_t idle_ns);
 // Returns when the connection was established, or has last read data.
 uint64_t connection_received_ns(struct connection *connection);
 
+// Returns how many segments with data have arrived, also those that wait behind a lost one. The
+// count wraps. Costs a system call.
+uint32_t connection_arrived_segments(struct connection *connection);
+
+// Sets TCP_USER_TIMEOUT: the connection fails if sent data stays unacknowledged for `timeout_ms`.
+// That also ends a connection to a slow reader.
+void connection_set_user_timeout(struct connection *connection, uint32_t timeout_ms);
+
 // Returns how many retransmission timeouts or keepalive probes in a row have had no reply. A peer
 // whose window is closed has none, and a connection that has failed has UINT32_MAX.
 uint32_t connection_unanswered(struct connection *connection);

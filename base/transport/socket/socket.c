@@ -439,12 +439,6 @@ struct connection *transport_connect(struct transport *transport,
     return connection;
 }
 
-void transport_doubt(struct connection *connection, uint32_t silence_ms)
-{
-    setsockopt(socket_of(connection)->fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &silence_ms,
-               sizeof(silence_ms));
-}
-
 struct transport_address transport_local_address(struct connection *connection)
 {
     struct transport_address address = {.size = sizeof(address.socket)};

@@ -51,6 +51,3 @@ quiet:
     - transport/accept/listener.c empty_queue
   The message itself cannot be written:
     - base/log.c
-exit:
-  A node leaves the cluster's quorum if its journal's disk is broken:
-    - journal_files.c \w+ ring_(write|flush) EIO
