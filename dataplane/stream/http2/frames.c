@@ -1,7 +1,11 @@
 // The callbacks of nghttp2. They record events in the streams, whose owners get them after the
 // whole input is read. So a request that is reset in the same read never starts, and a short body
 // arrives together with its headers.
+#include "base/os/clock.h"
 #include "dataplane/stream/http2/http2_priv.h"
+
+// A peer that acknowledges SETTINGS later than this is slow, and not that far away.
+#define ROUND_TRIP_MAX_NS (2 * NANOSECONDS_PER_SECOND)
 
 static struct http2_stream *find(nghttp2_session *library, int32_t id)
 {
@@ -107,9 +111,26 @@ static bool admit_frame(struct http2_stream *stream, bool is_valid, size_t data_
     return is_valid && is_wanted(stream);
 }
 
+// The acknowledgement of the first SETTINGS gives the round trip, and a faster response corrects it.
+// Unlike TCP's measurement, this one reaches past a TCP proxy. It needs no PING.
+static void measure_round_trip(struct http2_session *session, uint64_t sent_ns, uint64_t max_ns)
+{
+    uint64_t elapsed_ns = transport_now_ns(session->worker->transport) - sent_ns;
+    session->link.round_trip_ns = MIN(elapsed_ns, max_ns);
+}
+
+static void settings_acknowledged(struct http2_session *session)
+{
+    if (session->started_ns)
+        measure_round_trip(session, session->started_ns, ROUND_TRIP_MAX_NS);
+    session->started_ns = 0;
+}
+
 static void end_headers(struct http2_stream *stream, bool end)
 {
     struct http2_session *session = stream->session;
+    if (stream->requested_ns)
+        measure_round_trip(session, stream->requested_ns, session->link.round_trip_ns);
     if (stream->has_head) // an interim response
         stream_notify(stream);
     bool is_valid =
@@ -160,6 +181,8 @@ static void stream_frame_received(struct http2_stream *stream, const nghttp2_fra
     } else if (end && admit_frame(stream, stream->has_final, 0, true)) {
         stream->remote_end = true;
         stream_make_ready(stream);
+    } else if (frame->data.padlen > 0 && is_wanted(stream)) {
+        stream_update_window(stream, 0);
     }
 }
 
@@ -182,6 +205,8 @@ static int frame_received(nghttp2_session *library, const nghttp2_frame *frame, 
     case NGHTTP2_SETTINGS:
         session->settled |= !ack;
         session->has_changed |= !ack;
+        if (ack)
+            settings_acknowledged(session);
         break;
     case NGHTTP2_GOAWAY:
         session->draining = session->has_changed = true;
@@ -230,8 +255,8 @@ static int data_received(nghttp2_session *library, uint8_t flags, int32_t id, co
     if (!stream->discards_data)
         stream_add_data(stream,
                         (struct piece){input, (uint32_t)(data - input->data), (uint32_t)size});
-    else if (nghttp2_session_consume_stream(library, id, size) != 0)
-        return NGHTTP2_ERR_CALLBACK_FAILURE;
+    else
+        stream_update_window(stream, (uint32_t)size);
     return 0;
 }
 
@@ -244,6 +269,8 @@ static bool is_provoked(uint32_t code)
 // nghttp2 reports a frame just before it hands out its bytes, which output_fill() then completes.
 static void headers_sent(struct http2_stream *stream, const nghttp2_headers *headers)
 {
+    if (headers->cat == NGHTTP2_HCAT_REQUEST)
+        stream_await_response(stream);
     stream->headers_sent = true;
     if (!stream->literals.buffer || headers->nva[0].value[0] == '1') // of an interim status
         return;

@@ -11,6 +11,7 @@
 #include "base/transport/task.h"
 #include "base/transport/transport.h"
 #include "dataplane/stream/http/field_block.h"
+#include "dataplane/stream/http/receive_window.h"
 
 #define HTTP2_PREFACE     "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 #define HTTP2_SEND_PIECES 8u // slices of one stream that can wait to be sent
@@ -141,8 +142,9 @@ struct http2_stream {
     uint16_t seen; // see request.c
     int32_t id;
     uint64_t length, received_bytes; // of the peer's body
-    uint32_t extra_window;           // bytes by which the receive window has grown
-    uint32_t read_bytes;             // since it last grew
+    uint64_t read_bytes;             // of `received_bytes`, by the owner
+    uint64_t requested_ns;           // when the request's headers were written; only for a client
+    struct receive_window window;
     uint32_t stalled_ms, lingered_ms;
     struct http2_stream **at, *next_ready;
     struct field_head head;
@@ -175,12 +177,14 @@ struct http2_session {
     uint8_t drain;  // enum drain_step
     uint16_t tokens[HTTP2_RATES];
     bool has_new_data; // a stream has queued data since the last send
-    uint32_t extra_window, queued_bytes, open_streams; // sums over the streams
+    uint32_t queued_bytes, open_streams; // sums over the streams
     uint32_t stream_share;                             // of the connection's window, for one stream
     uint64_t data_offset;     // where the last DATA frame ends in the connection
     uint64_t delivered_bytes; // that the peer had at the last tick with queued data
     uint32_t stalled_ms, drain_ms;
     uint64_t refilled_ns; // when `tokens` last grew with time
+    uint64_t started_ns;  // when the preface was queued; 0: the peer has acknowledged it
+    struct receive_link link;
     struct http2_options options;
     struct http2_keepalive keepalive;
     struct http2_input input;

@@ -215,6 +215,10 @@ void stream_notify(struct http2_stream *stream);
 // Does so for all ready streams, and frees those that have ended.
 void streams_deliver(struct http2_session *session);
 void stream_add_data(struct http2_stream *stream, struct piece data); // `data` is borrowed
+// Tells the receive window that `read_bytes` more were read, and sends the credit that is due.
+void stream_update_window(struct http2_stream *stream, uint32_t read_bytes);
+// Call it when a request's headers are written.
+void stream_await_response(struct http2_stream *stream);
 void stream_end_was_sent(struct http2_stream *stream);
 void stream_linger(struct http2_stream *stream, uint32_t elapsed_ms); // each tick while `lingers`
 // Resets the stream. Its owner learns `cause`.

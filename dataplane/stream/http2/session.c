@@ -346,8 +346,7 @@ static bool send_preface(struct http2_session *session)
 {
     const struct http2_options *options = &session->options;
     const nghttp2_settings_entry settings[] = {
-        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE,
-         http2_initial_window(session->worker, options->server)},
+        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, session->link.initial_bytes},
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, options->max_header_bytes},
         {options->server ? NGHTTP2_SETTINGS_ENABLE_CONNECT_PROTOCOL : NGHTTP2_SETTINGS_ENABLE_PUSH,
          options->server},
@@ -369,6 +368,9 @@ bool http2_session_start(struct http2_session *session, struct http2_worker *wor
     CHECK(options->max_header_bytes <= HTTP_HEAD_SIZE_MAX);
     *session = (struct http2_session){
         .connection = connection,
+        .started_ns = transport_now_ns(worker->transport),
+        .link = {.initial_bytes = http2_initial_window(worker, options->server),
+                 .max_bytes = options->max_window_bytes},
         .options = *options,
         .ops = ops,
         .worker = worker,

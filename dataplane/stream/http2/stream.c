@@ -5,10 +5,6 @@
 #include "base/containers/link.h"
 #include "dataplane/stream/http2/http2_priv.h"
 
-// A window grows faster than TCP's does in slow start, so that it is never the narrower one.
-#define WINDOW_GROWTH 4u
-// So many streams of a session can have the largest window at once.
-#define LARGE_WINDOWS 2u
 // How long a client has to read an early response before its upload is reset.
 #define LINGER_MS 500u
 
@@ -30,7 +26,6 @@ void stream_destroy(struct http2_stream *stream)
     struct http2_session *session = stream->session;
     LINK_REMOVE(stream);
     session->stream_count--;
-    session->extra_window -= stream->extra_window;
     session->has_changed = true;
     if (stream->is_tunnel)
         free(stream->owner);
@@ -45,6 +40,11 @@ void stream_make_ready(struct http2_stream *stream)
     stream->next_ready = NULL;
     *stream->session->ready_end = stream;
     stream->session->ready_end = &stream->next_ready;
+}
+
+static struct memory_usage *usage_of(const struct http2_stream *stream)
+{
+    return buffers_usage(session_buffers(stream->session));
 }
 
 static void add_to_backlog(struct http2_stream *stream, struct span data)
@@ -115,38 +115,41 @@ void stream_add_data(struct http2_stream *stream, struct piece data)
     stream_make_ready(stream);
 }
 
-// Widens the window of a stream whose receiver keeps up. The growth is reserved, and ends when a
-// quarter of the worker's memory is in use.
-static void grow_window(struct http2_stream *stream)
+static void send_credit(struct http2_stream *stream, uint32_t credit)
 {
-    struct http2_session *session = stream->session;
-    struct memory_usage *usage = buffers_usage(session_buffers(session));
-    uint32_t window =
-        http2_initial_window(session->worker, session->options.server) + stream->extra_window;
-    uint32_t max = session->options.max_window_bytes;
-    if (stream->read_bytes < window / WINDOW_GROWTH || window >= max || has_data(stream))
-        return;
-    uint32_t more = (window < max / WINDOW_GROWTH ? window * WINDOW_GROWTH : max) - window;
-    if (session->extra_window + more > (uint64_t)LARGE_WINDOWS * max ||
-        usage->used_bytes + more > usage->limit_bytes / 4 ||
-        nghttp2_session_set_local_window_size(session->library, NGHTTP2_FLAG_NONE, stream->id,
-                                              (int32_t)(window + more)) != 0)
-        return;
-    stream->extra_window += more;
-    session->extra_window += more;
-    memory_reserve(usage, more);
-    stream->read_bytes = 0;
+    if (credit > 0 && nghttp2_submit_window_update(stream->session->library, NGHTTP2_FLAG_NONE,
+                                                   stream->id, (int32_t)credit) != 0)
+        http2_session_close(stream->session, HTTP2_CAUSE_NO_MEMORY);
 }
 
-static void open_window(struct http2_stream *stream, uint32_t size)
+void stream_await_response(struct http2_stream *stream)
 {
-    session_schedule(stream->session);
-    if (stream->remote_end || stream->closed)
+    struct http2_session *session = stream->session;
+    stream->requested_ns = transport_now_ns(session->worker->transport);
+    if (!stream->is_head && !stream->connects && !stream->released)
+        send_credit(stream, receive_window_start(&stream->window, &session->link, usage_of(stream)));
+}
+
+void stream_update_window(struct http2_stream *stream, uint32_t read_bytes)
+{
+    struct http2_session *session = stream->session;
+    stream->read_bytes += read_bytes;
+    if (stream->remote_end || stream->closed || stream->released) {
+        receive_window_release(&stream->window, usage_of(stream));
         return;
-    if (nghttp2_session_consume_stream(session_library(stream->session), stream->id, size) != 0)
-        http2_session_close(stream->session, HTTP2_CAUSE_NO_MEMORY);
-    stream->read_bytes += size;
-    grow_window(stream);
+    }
+    // nghttp2 knows the credit best, because padding uses it too.
+    int32_t credit =
+        nghttp2_session_get_stream_local_window_size(session_library(session), stream->id);
+    const struct receive_progress progress = {
+        .now_ns = transport_now_ns(session->worker->transport),
+        .unread_bytes = stream->has_length ? stream->length - stream->read_bytes : UINT64_MAX,
+        .read_bytes = read_bytes,
+        .waiting_bytes = (uint32_t)(stream->received_bytes - stream->read_bytes),
+        .credit_bytes = credit > 0 ? (uint32_t)credit : 0,
+    };
+    send_credit(stream, receive_window_update(&stream->window, &session->link, usage_of(stream),
+                                              &progress));
 }
 
 bool http2_stream_read(struct http2_stream *stream, struct field_trailers *trailers,
@@ -156,8 +159,10 @@ bool http2_stream_read(struct http2_stream *stream, struct field_trailers *trail
         !(has_data(stream) || stream->remote_end))
         return false;
     *slice = (struct body_slice){.data = take_data(stream)};
-    if (slice->data.buffer)
-        open_window(stream, slice->data.size);
+    if (slice->data.buffer) {
+        stream_update_window(stream, slice->data.size);
+        session_schedule(stream->session);
+    }
     slice->end = stream->end_read = stream->remote_end && !has_data(stream);
     if (slice->end && stream->trailers_in.buffer && assembly_parse_trailers(stream, trailers) &&
         trailers->message.field_count > 0)
@@ -270,6 +275,7 @@ void http2_stream_release(struct http2_stream *stream, enum http2_code code)
     DCHECK(!stream->released);
     stream->released = true;
     drop_input(stream);
+    receive_window_release(&stream->window, usage_of(stream));
     if (code != HTTP2_NO_ERROR || !stream->local_end)
         send_reset(stream, code);
     else
@@ -356,11 +362,12 @@ void streams_deliver(struct http2_session *session)
             stream_notify(stream);
             if (!stream->ready)
                 move_held_to_backlog(stream);
+            if (stream->window.reserved_bytes > 0 && stream->backlog.first)
+                stream_update_window(stream, 0);
         }
         if (stream->released && stream->closed && !stream->ready) {
             piece_drop(session_buffers(session), &stream->trailers_in);
             piece_drop(session_buffers(session), &stream->literals);
-            memory_reserve(buffers_usage(session_buffers(session)), -(int64_t)stream->extra_window);
             stream_destroy(stream);
         }
     }

@@ -55,6 +55,7 @@ static int receive_body(nghttp3_conn *http, int64_t id, const uint8_t *data, siz
         quic_stream_discard(stream, (uint32_t)size);
         return 0;
     }
+    stream->input_bytes += (uint32_t)size;
     if (!chunk_queue_append(&stream->input, stream->session->worker->buffers, span_of(data, size)))
         quic_stream_fail(stream, REFUSAL_NO_MEMORY, NGHTTP3_H3_INTERNAL_ERROR);
     quic_stream_make_ready(stream);

@@ -14,6 +14,7 @@
 #include "base/os/clock.h"
 #include "base/transport/memory/chunk_queue.h"
 #include "base/transport/task.h"
+#include "dataplane/stream/http/receive_window.h"
 #include "dataplane/stream/http3/field_count.h"
 #include "dataplane/stream/http3/http3.h"
 
@@ -97,8 +98,9 @@ struct http3_stream {
     struct field_head head;
     struct chunk_queue input;
     struct piece trailers;
-    uint32_t extra_window; // bytes by which the receive window has grown
-    uint32_t read_bytes;   // since it last grew
+    struct receive_window window;
+    uint32_t input_bytes;  // in `input`
+    uint32_t window_bytes; // of the body, that the client may still send or that wait in `input`
 
     struct output_chunk *first, *last, *unoffered; // the last is the first that nghttp3 lacks
     struct output_chunk spare;                     // in use if its `data` has a buffer
@@ -144,9 +146,9 @@ struct http3_session {
     uint32_t closed_count;               // streams for which the client has no new credit yet
     uint32_t sender_count;               // streams with chunks
     uint32_t send_budget;                // bytes that all streams may hold
-    uint32_t extra_window;               // the sum over the streams
     uint32_t reset_tokens;
     uint64_t received_bytes, sent_bytes;
+    struct receive_link link;
 
     bool due;         // it is in the worker's list of sessions with work
     bool migrated;    // an event for the owner

@@ -98,10 +98,11 @@ static ngtcp2_ssize write_packet(struct http3_session *session, struct offer *of
     }
 }
 
-static void update_send_budget(struct http3_session *session)
+static void follow_path(struct http3_session *session)
 {
     ngtcp2_conn_info info;
     ngtcp2_conn_get_conn_info(session->quic, &info);
+    session->link.round_trip_ns = info.min_rtt == UINT64_MAX ? 0 : info.min_rtt;
     uint64_t budget = (2 * info.cwnd) + SEND_BUDGET_BASE;
     session->send_budget = budget < SEND_BUDGET_MAX ? (uint32_t)budget : SEND_BUDGET_MAX;
 }
@@ -136,7 +137,7 @@ void output_write(struct http3_session *session, uint64_t now_ns)
     struct offer offer;
     offer.taken = 0;
     offer_finish(session, &offer, false);
-    update_send_budget(session);
+    follow_path(session);
     size_t written = 0;
     for (size_t burst = 1; burst > 0 && written < TURN_BYTES && !session->closing; written += burst)
         burst = write_burst(session, &offer, now_ns);

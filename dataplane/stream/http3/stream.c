@@ -2,9 +2,6 @@
 #include "base/containers/link.h"
 #include "dataplane/stream/http3/http3_priv.h"
 
-// A window grows faster than the client's congestion window does in slow start.
-#define WINDOW_GROWTH 4U
-#define LARGE_WINDOWS 2U // streams of a session that can have the largest window at once
 // A client hands this much to its application at once. See advance_drain() in upkeep.c.
 #define LINGER_BYTES (256U * 1024U)
 
@@ -13,7 +10,7 @@ struct http3_stream *quic_stream_create(struct http3_session *session, int64_t i
     struct http3_stream *stream = buffers_allocate(session->worker->buffers, sizeof(*stream));
     if (!stream)
         return NULL;
-    *stream = (struct http3_stream){.session = session, .id = id};
+    *stream = (struct http3_stream){.session = session, .id = id, .window_bytes = session->link.initial_bytes};
     LINK_INSERT(stream, &session->streams);
     stream->credit = ngtcp2_conn_get_max_stream_data_left(session->quic, id);
     if (session->drain == DRAIN_NOTIFIED) // more may follow, which the final GOAWAY would reject
@@ -33,8 +30,7 @@ static void stream_destroy(struct http3_stream *stream)
             worker_now_ns(session->worker) + session->endpoint->options.send_timeout_ns;
     headers_drop(stream);
     piece_drop(buffers, &stream->trailers);
-    session->extra_window -= stream->extra_window;
-    memory_reserve(buffers_usage(buffers), -(int64_t)stream->extra_window);
+    receive_window_release(&stream->window, buffers_usage(buffers));
     buffers_free(buffers, stream, sizeof(*stream));
     if (--session->stream_count == 0)
         session_note_idle(session);
@@ -55,39 +51,41 @@ void http3_stream_adopt(struct http3_stream *stream, void *request)
     stream->request = request;
 }
 
-// Returns by how much the window of a stream grows whose receiver keeps up. The growth is reserved,
-// and ends when a quarter of the worker's memory is in use.
-static uint32_t grow_window(struct http3_stream *stream)
+// Tells the receive window that `read_bytes` more were read, and sends the credit that is due.
+static void update_window(struct http3_stream *stream, uint32_t read_bytes)
 {
     struct http3_session *session = stream->session;
-    const struct http3_options *options = &session->endpoint->options;
     struct memory_usage *usage = buffers_usage(session->worker->buffers);
-    uint32_t window = options->initial_window_bytes + stream->extra_window;
-    uint32_t max = options->max_window_bytes;
-    if (stream->read_bytes < window / WINDOW_GROWTH || window >= max || stream->input.first)
-        return 0;
-    uint32_t more = (window < max / WINDOW_GROWTH ? window * WINDOW_GROWTH : max) - window;
-    if (session->extra_window + more > (uint64_t)LARGE_WINDOWS * max ||
-        usage->used_bytes + more > usage->limit_bytes / 4)
-        return 0;
-    stream->extra_window += more;
-    session->extra_window += more;
-    memory_reserve(usage, more);
-    stream->read_bytes = 0;
-    return more;
-}
-
-static void open_window(struct http3_stream *stream, uint32_t size)
-{
-    struct http3_session *session = stream->session;
-    if (stream->remote_end || stream->closed)
+    if (stream->remote_end || stream->closed || stream->resetting) {
+        receive_window_release(&stream->window, usage);
         return;
-    stream->read_bytes += size;
-    int error = ngtcp2_conn_extend_max_stream_offset(session->quic, stream->id,
-                                                     (uint64_t)size + grow_window(stream));
+    }
+    stream->window_bytes -= read_bytes;
+    const struct receive_progress progress = {
+        .now_ns = worker_now_ns(session->worker),
+        .unread_bytes = UINT64_MAX,
+        .read_bytes = read_bytes,
+        .waiting_bytes = stream->input_bytes,
+        .credit_bytes = stream->window_bytes - stream->input_bytes,
+    };
+    uint32_t credit = receive_window_update(&stream->window, &session->link, usage, &progress);
+    if (credit == 0)
+        return;
+    stream->window_bytes += credit;
+    int error = ngtcp2_conn_extend_max_stream_offset(session->quic, stream->id, credit);
     if (error)
         session_fail_quic(session, error);
     session_schedule(session);
+}
+
+static struct piece take_input(struct http3_stream *stream)
+{
+    struct piece data = chunk_queue_take(&stream->input);
+    if (data.buffer) {
+        stream->input_bytes -= data.size;
+        update_window(stream, data.size);
+    }
+    return data;
 }
 
 // Chromium reads a response only after it has sent the whole request, and hangs if it gets
@@ -95,7 +93,7 @@ static void open_window(struct http3_stream *stream, uint32_t size)
 void quic_stream_discard(struct http3_stream *stream, uint32_t size)
 {
     stream->moved = true;
-    open_window(stream, size);
+    update_window(stream, size);
 }
 
 static bool has_input(const struct http3_stream *stream)
@@ -108,9 +106,7 @@ bool http3_stream_read(struct http3_stream *stream, struct field_trailers *trail
 {
     if (stream->failure || !has_input(stream))
         return false;
-    *slice = (struct body_slice){.data = chunk_queue_take(&stream->input)};
-    if (slice->data.buffer)
-        open_window(stream, slice->data.size);
+    *slice = (struct body_slice){.data = take_input(stream)};
     slice->end = stream->end_read = stream->remote_end && !stream->input.first;
     if (slice->end && stream->trailers.buffer &&
         field_parse_trailers(piece_span(&stream->trailers), true, trailers) &&
@@ -173,11 +169,9 @@ void http3_stream_release(struct http3_stream *stream, enum http3_code code)
     struct buffers *buffers = stream->session->worker->buffers;
     DCHECK(!stream->released);
     stream->released = true;
-    while (stream->input.first) {
-        struct piece data = chunk_queue_take(&stream->input);
-        buffer_release(buffers, data.buffer);
-        quic_stream_discard(stream, data.size);
-    }
+    stream->moved |= stream->input.first != NULL;
+    while (stream->input.first)
+        buffer_release(buffers, take_input(stream).buffer);
     if (stream->has_head)
         piece_drop(buffers, &stream->head.text);
     stream->has_head = false;
@@ -231,7 +225,7 @@ static void announce(struct http3_stream *stream, const struct http3_ops *ops)
     stream->announced = true;
     session->request_count++;
     ops->headers(session->client, stream, &head,
-                 stream->remote_end ? 0 : session->endpoint->options.initial_window_bytes);
+                 stream->remote_end ? 0 : session->link.initial_bytes);
 }
 
 static void notify(struct http3_stream *stream)
@@ -248,6 +242,8 @@ static void notify(struct http3_stream *stream)
     struct body_slice slice;
     while (!stream->released && stream->receives && http3_stream_read(stream, &trailers, &slice))
         ops->body(stream->request, &slice);
+    if (stream->window.reserved_bytes > 0 && stream->input.first)
+        update_window(stream, 0);
     if (!stream->released && stream->has_sent && http3_stream_can_send(stream)) {
         stream->has_sent = false;
         ops->sent(stream->request);

@@ -4,8 +4,8 @@
 
 #include "dataplane/stream/proxy/client_priv.h"
 
-// The size to which the receive window of a fast upload grows. With HTTP/2, half of it is open at
-// any time, which is the most that a Linux sender has in flight by default.
+// The size to which the receive window of a fast upload grows. That is more than a Linux sender
+// has in flight by default.
 #define UPLOAD_WINDOW_MAX (8U * 1024U * 1024U)
 
 struct mux_request;

@@ -1,0 +1,111 @@
+#include "dataplane/stream/http/receive_window.h"
+
+#include "base/os/clock.h"
+
+// The window is this multiple of what a round trip carries. Slow start doubles the rate before new
+// credit takes effect, and credit is renewed only in steps.
+#define GAIN 4U
+// The target loses this part in each round trip that has data.
+#define DECAY_PART 8U
+// The time that the event loops at both ends may add to a round trip. A link with a shorter round
+// trip is near, and waiting for credit costs little there.
+#define SLACK_NS  (4 * NANOSECONDS_PER_MILLISECOND)
+#define GUESS_MAX (1U << 20)
+
+static uint64_t excess(uint64_t value, uint64_t limit)
+{
+    return value > limit ? value - limit : 0;
+}
+
+// Returns one stream's part of the memory below `ceiling`. The part shrinks with the square of what
+// is left, so early streams that fall quiet leave some for many later ones.
+static uint64_t spare_share(uint64_t used_bytes, uint64_t ceiling, uint32_t part)
+{
+    uint64_t spare = excess(ceiling, used_bytes);
+    return spare == 0 ? 0 : (spare * 1024 / ceiling) * spare / 1024 / part;
+}
+
+// Guesses that a new stream needs the window of an earlier one. A wrong guess holds memory until
+// the stream ends. So guesses stop at a quarter of the memory, and measured growth keeps the rest.
+static uint32_t guess(const struct receive_link *link, const struct memory_usage *usage)
+{
+    if (link->round_trip_ns < SLACK_NS || link->learned_bytes <= link->initial_bytes)
+        return link->initial_bytes;
+    uint64_t max = link->initial_bytes + spare_share(usage->used_bytes, usage->limit_bytes / 4, 16);
+    uint32_t wanted = MIN(link->learned_bytes, GUESS_MAX);
+    return (uint32_t)MIN(wanted, max);
+}
+
+static void reserve(struct receive_window *window, struct memory_usage *usage, uint64_t bytes)
+{
+    memory_reserve(usage, (int64_t)bytes - window->reserved_bytes);
+    window->reserved_bytes = (uint32_t)bytes;
+}
+
+uint32_t receive_window_start(struct receive_window *window, const struct receive_link *link,
+                              struct memory_usage *usage)
+{
+    uint32_t target = guess(link, usage);
+    if (target < 2 * link->initial_bytes)
+        return 0;
+    window->target_bytes = target;
+    reserve(window, usage, target - link->initial_bytes);
+    return window->reserved_bytes;
+}
+
+static void measure(struct receive_window *window, struct receive_link *link,
+                    const struct memory_usage *usage, const struct receive_progress *progress)
+{
+    if (progress->now_ns - window->period_ns > link->round_trip_ns + SLACK_NS) {
+        window->period_ns = progress->now_ns;
+        window->period_bytes = 0;
+        window->target_bytes -= window->target_bytes / DECAY_PART;
+    }
+    uint64_t bytes = (uint64_t)window->period_bytes + progress->read_bytes;
+    window->period_bytes = (uint32_t)MIN(bytes, link->max_bytes);
+    uint32_t needed = (uint32_t)MIN(GAIN * bytes, link->max_bytes);
+    // While data waits, the owner limits the rate, and a larger window would only hold more.
+    if (progress->waiting_bytes > 0 || needed <= link->initial_bytes)
+        return;
+    if (window->target_bytes == 0)
+        window->target_bytes = guess(link, usage);
+    window->target_bytes = MAX(window->target_bytes, needed);
+    if (bytes >= link->initial_bytes)
+        link->learned_bytes = MAX(link->learned_bytes, needed);
+}
+
+static uint32_t choose_credit(const struct receive_window *window, const struct receive_link *link,
+                              const struct memory_usage *usage,
+                              const struct receive_progress *progress)
+{
+    // Windows alone never make memory short: they stop at three eighths of it.
+    uint64_t own_bytes = (uint64_t)window->reserved_bytes + progress->waiting_bytes;
+    uint64_t share =
+        spare_share(excess(usage->used_bytes, own_bytes), usage->limit_bytes / 8 * 3, 4);
+    uint64_t extra = excess(window->target_bytes, link->initial_bytes);
+    extra = MIN(extra, share);
+    // The initial window stays on top of the body's rest, for framing and padding.
+    bool covers_rest = progress->unread_bytes <= extra;
+    uint64_t size = link->initial_bytes + (covers_rest ? progress->unread_bytes : extra);
+    uint64_t credit = excess(size, (uint64_t)progress->credit_bytes + progress->waiting_bytes);
+    return credit >= link->initial_bytes / 2 && (covers_rest || credit >= size / 4)
+               ? (uint32_t)credit
+               : 0;
+}
+
+uint32_t receive_window_update(struct receive_window *window, struct receive_link *link,
+                               struct memory_usage *usage, const struct receive_progress *progress)
+{
+    // Data that has arrived is counted in its buffers.
+    reserve(window, usage, excess(progress->credit_bytes, link->initial_bytes));
+    if (progress->read_bytes > 0)
+        measure(window, link, usage, progress);
+    uint32_t credit = choose_credit(window, link, usage, progress);
+    reserve(window, usage, excess((uint64_t)progress->credit_bytes + credit, link->initial_bytes));
+    return credit;
+}
+
+void receive_window_release(struct receive_window *window, struct memory_usage *usage)
+{
+    reserve(window, usage, 0);
+}
