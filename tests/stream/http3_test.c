@@ -558,6 +558,61 @@ static void many_handshakes_need_retry_and_many_connections_are_refused(void **s
     assert_false(ngtcp2_conn_after_retry(client.quic));
 }
 
+// Connects with a token, and replaces it by a new one. Returns true if the server sent a Retry.
+static bool needs_retry(struct quic_token *token, const char *source)
+{
+    client.token = *token;
+    client.source = source;
+    quic_connect(&client);
+    QUIC_AWAIT(&client, memcmp(client.token.bytes, token->bytes, sizeof(token->bytes)) != 0);
+    *token = client.token;
+    bool retried = ngtcp2_conn_after_retry(client.quic);
+    quic_close(&client);
+    return retried;
+}
+
+// RFC 9000 section 8.1.3. The unfinished handshakes make the server demand proof of an address.
+static void a_token_proves_its_address_once_and_for_an_hour(void **state)
+{
+    static struct quic_client others[4];
+    rig_open_as(&rig, configuration("connections: 32, memory: 64MiB",
+                                    "http3: on, limits: {header-timeout: 1h}", ""));
+    struct quic_token old = {.size = 0}, token = {.size = 0};
+    assert_false(needs_retry(&old, NULL));
+    rig_outlast_ms(&rig, 3000000);
+    assert_false(needs_retry(&token, NULL));
+    rig_outlast_ms(&rig, 601000);
+    RIG_AWAIT(rig_sum(&rig, rig_family(&rig, "weir_http3_connections"), 0) == 0);
+    for (uint32_t i = 0; i < 4; i++) {
+        quic_open(&others[i]);
+        RIG_AWAIT(rig_sum(&rig, rig_family(&rig, "weir_http3_connections"), 0) == i + 1);
+    }
+    struct quic_token moved = token, replayed = token, damaged = token;
+    damaged.bytes[5] ^= 1;
+    assert_true(needs_retry(&old, NULL));
+    assert_true(needs_retry(&moved, "127.0.0.2"));
+    assert_true(needs_retry(&damaged, NULL));
+    assert_false(needs_retry(&token, NULL));
+    assert_true(needs_retry(&replayed, NULL));
+    for (uint32_t i = 0; i < 4; i++)
+        quic_close(&others[i]);
+}
+
+// Nothing of the response is acknowledged. Probes add too little before the stream times out.
+static void the_initial_congestion_window_has_32_packets(void **state)
+{
+    if (ngtcp2_version(0)->version_num >> 8 != 0x010b) // see initial_window.c
+        skip();
+    start("body-timeout: 500ms");
+    request(HEAD("GET", "/"), true);
+    int server = expect_get();
+    rig_say(server, "HTTP/1.1 200 OK\r\nContent-Length: 60000\r\n\r\n");
+    assert_int_equal(send(server, large, 60000, 0), 60000);
+    for (ssize_t size = 0; size < 38000; size += recv(client.fd, NULL, 0, MSG_TRUNC))
+        assert_true(rig_is_readable(client.fd, RIG_PATIENCE_MS));
+    close(server);
+}
+
 static void connections_leave_half_of_the_memory_to_requests(void **state)
 {
     static struct quic_client others[128];
@@ -652,6 +707,8 @@ int main(void)
         cmocka_unit_test_teardown(a_download_survives_a_smaller_path_mtu, stop),
         cmocka_unit_test_teardown(a_drained_node_serves_a_new_connection_for_a_second, stop),
         cmocka_unit_test_teardown(rules_and_bans_follow_the_address, stop),
+        cmocka_unit_test_teardown(a_token_proves_its_address_once_and_for_an_hour, stop),
+        cmocka_unit_test_teardown(the_initial_congestion_window_has_32_packets, stop),
         cmocka_unit_test_teardown(many_handshakes_need_retry_and_many_connections_are_refused,
                                   stop),
         cmocka_unit_test_teardown(connections_leave_half_of_the_memory_to_requests, stop),

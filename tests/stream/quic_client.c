@@ -98,6 +98,15 @@ static int note_stateless_reset(ngtcp2_conn *quic, const ngtcp2_pkt_stateless_re
     return 0;
 }
 
+static int keep_token(ngtcp2_conn *quic, const uint8_t *bytes, size_t size, void *client)
+{
+    struct quic_token *token = &((struct quic_client *)client)->token;
+    CHECK(size <= sizeof(token->bytes));
+    memcpy(token->bytes, bytes, size);
+    token->size = size;
+    return 0;
+}
+
 static void fill_random(uint8_t *out, size_t size, const ngtcp2_rand_ctx *unused)
 {
     CHECK(gnutls_rnd(GNUTLS_RND_NONCE, out, size) == 0);
@@ -117,6 +126,7 @@ static const ngtcp2_callbacks callbacks = {
     .recv_crypto_data = ngtcp2_crypto_recv_crypto_data_cb,
     .recv_stream_data = receive_data,
     .recv_stateless_reset = note_stateless_reset,
+    .recv_new_token = keep_token,
     .stream_reset = note_reset,
     .stream_close = note_close,
     .rand = fill_random,
@@ -195,6 +205,8 @@ void quic_open(struct quic_client *client)
     ngtcp2_settings settings;
     ngtcp2_settings_default(&settings);
     settings.initial_ts = quic_now_ns();
+    settings.token = client->token.bytes;
+    settings.tokenlen = client->token.size;
     ngtcp2_transport_params parameters;
     ngtcp2_transport_params_default(&parameters);
     parameters.initial_max_streams_uni = 3;

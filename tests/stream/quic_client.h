@@ -28,10 +28,16 @@ struct quic_stream {
     uint64_t reset_code; // of the server's RESET_STREAM; 0: none
 };
 
+struct quic_token {
+    uint8_t bytes[128];
+    size_t size;
+};
+
 struct quic_client {
     // Set before quic_open().
-    const char *source;   // NULL: 127.0.0.1
-    const char *protocol; // NULL: h3
+    const char *source;      // NULL: 127.0.0.1
+    const char *protocol;    // NULL: h3
+    struct quic_token token; // to present; NEW_TOKEN replaces it
     bool withholds_credit;
     size_t path_mtu; // larger datagrams of the server are lost; 0: none is
 

@@ -147,6 +147,8 @@ static int handshake_completed(ngtcp2_conn *quic, void *context)
     if (error)
         return session_fail_http(session, error);
     tolerate_more_cids(quic);
+    initial_window_raise(quic);
+    token_send(session);
     worker->handshake_count--;
     stats_add(&worker->options.counts->handshakes, 1);
     session->established_ns = worker_now_ns(worker);

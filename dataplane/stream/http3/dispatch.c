@@ -18,8 +18,7 @@ struct queued_initial {
     struct handshake_step step;      // first
     struct http3_endpoint *endpoint; // one reference
     struct datagram_path path;
-    ngtcp2_cid original_dcid;
-    bool after_retry;
+    struct address_proof proof;
     size_t size;
     uint8_t bytes[];
 };
@@ -123,7 +122,7 @@ static void open_session(struct queued_initial *initial, const ngtcp2_pkt_hd *he
         !endpoint->worker->options.ops->admit(endpoint->listener, &addresses))
         refuse(endpoint, &initial->path, header, NGTCP2_CONNECTION_REFUSED);
     else if (!session_accept(endpoint, &initial->path, span_of(initial->bytes, initial->size),
-                             header, initial->after_retry ? &initial->original_dcid : NULL))
+                             header, &initial->proof))
         send_retry(endpoint, &initial->path, header);
 }
 
@@ -146,7 +145,7 @@ static void run_initial(struct handshake_step *step)
 }
 
 static void queue_initial(struct http3_endpoint *endpoint, const struct datagram_path *path,
-                          struct span datagram, const ngtcp2_cid *original_dcid)
+                          struct span datagram, const struct address_proof *proof)
 {
     struct http3_worker *worker = endpoint->worker;
     bool has_space =
@@ -160,10 +159,8 @@ static void queue_initial(struct http3_endpoint *endpoint, const struct datagram
     *initial = (struct queued_initial){.step.run = run_initial,
                                        .endpoint = endpoint,
                                        .path = *path,
-                                       .after_retry = original_dcid,
+                                       .proof = *proof,
                                        .size = datagram.size};
-    if (original_dcid)
-        initial->original_dcid = *original_dcid;
     memcpy(initial->bytes, datagram.data, datagram.size);
     endpoint->refcount++;
     worker->queued_count++;
@@ -181,7 +178,7 @@ static void receive_initial(struct http3_endpoint *endpoint, const struct datagr
 {
     struct http3_worker *worker = endpoint->worker;
     ngtcp2_pkt_hd header;
-    ngtcp2_cid original_dcid;
+    struct address_proof proof = {.token_type = NGTCP2_TOKEN_TYPE_UNKNOWN};
     if (ngtcp2_accept(&header, datagram.data, datagram.size) != 0) {
         count_dropped(worker);
         return;
@@ -191,17 +188,19 @@ static void receive_initial(struct http3_endpoint *endpoint, const struct datagr
         header.tokenlen == 0
             ? NGTCP2_CRYPTO_ERR_UNREADABLE_TOKEN
             : ngtcp2_crypto_verify_retry_token2(
-                  &original_dcid, header.token, header.tokenlen, worker->options.node->secret,
+                  &proof.original_dcid, header.token, header.tokenlen, worker->options.node->secret,
                   SECRET_SIZE, header.version, &path->remote.sa, address_size(&path->remote),
                   &header.dcid, RETRY_LIFETIME_NS, worker_now_ns(worker));
     if (verdict == 0)
-        queue_initial(endpoint, path, datagram, &original_dcid);
-    else if (verdict != NGTCP2_CRYPTO_ERR_UNREADABLE_TOKEN)
+        proof.token_type = NGTCP2_TOKEN_TYPE_RETRY;
+    else if (token_validates(worker, &header, &path->remote))
+        proof.token_type = NGTCP2_TOKEN_TYPE_NEW_TOKEN;
+    if (verdict != 0 && verdict != NGTCP2_CRYPTO_ERR_UNREADABLE_TOKEN)
         refuse(endpoint, path, &header, NGTCP2_INVALID_TOKEN);
-    else if (needs_retry(worker))
+    else if (proof.token_type == NGTCP2_TOKEN_TYPE_UNKNOWN && needs_retry(worker))
         send_retry(endpoint, path, &header);
     else
-        queue_initial(endpoint, path, datagram, NULL);
+        queue_initial(endpoint, path, datagram, &proof);
 }
 
 // Returns true if the ID belongs to another worker that may be running. A reset from this one would

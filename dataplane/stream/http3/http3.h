@@ -105,8 +105,9 @@ struct http3_session_info {
     bool established;
     uint32_t streams;
     uint64_t received_bytes, sent_bytes; // on streams
-    const char *server_name;             // by SNI, or NULL
-    const char *subject;                 // of the client certificate, or NULL
+    uint64_t round_trip_ns;
+    const char *server_name; // by SNI, or NULL
+    const char *subject;     // of the client certificate, or NULL
 };
 struct http3_session_info http3_session_info(const struct http3_session *session);
 // Works as tls_covers_host() does.

@@ -36,6 +36,7 @@ struct datagram_path {
 
 struct http3_node {
     uint8_t secret[SECRET_SIZE];
+    uint64_t boot_time_ns; // on the wall clock, as it was at the start of the process
     uint8_t generation;
     _Atomic bool has_successor; // set by the main thread once it has started one
     uint32_t workers;
@@ -189,6 +190,18 @@ struct link_port {
     uint64_t polled_ns; // the sum of such iterations
 };
 
+// See token.c.
+#define USED_TOKENS 1024U
+struct used_token {
+    uint32_t token_hash, cid_hash;
+};
+
+// How a new client has proven its address.
+struct address_proof {
+    ngtcp2_token_type token_type; // NGTCP2_TOKEN_TYPE_UNKNOWN: it has not
+    ngtcp2_cid original_dcid;     // after a Retry
+};
+
 struct http3_worker {
     struct transport *transport;
     struct buffers *buffers;
@@ -210,6 +223,7 @@ struct http3_worker {
     uint64_t reply_second;
     bool runs; // its task
     bool shares, hurries;
+    struct used_token used_tokens[USED_TOKENS];
     struct field_block block;
     uint8_t text[BUFFER_LARGE_SIZE];
     nghttp3_nv fields[FIELDS_OUT_MAX];
@@ -329,13 +343,26 @@ bool handshake_complete(struct http3_session *session);
 // Frees the TLS session, if there is one. QUIC updates its keys without it.
 void handshake_free(struct http3_session *session);
 
+// initial_window.c
+
+// Call it when the handshake is complete, and so the address is validated.
+void initial_window_raise(ngtcp2_conn *quic);
+
+// token.c
+
+// Gives the client a token for the address in `session->path`.
+void token_send(struct http3_session *session);
+// Returns true if an Initial packet has a token of token_send() that is valid for its source.
+bool token_validates(struct http3_worker *worker, const ngtcp2_pkt_hd *header,
+                     const ngtcp2_sockaddr_union *remote);
+
 // session.c
 
-// `original_dcid` is not NULL after a Retry. Returns false if the client needs one: ngtcp2 holds
-// the parts of a reordered ClientHello only for a validated address.
+// Returns false if the client needs a Retry: ngtcp2 holds the parts of a reordered ClientHello only
+// for a validated address.
 bool session_accept(struct http3_endpoint *endpoint, struct datagram_path *path,
                     struct span datagram, const ngtcp2_pkt_hd *header,
-                    const ngtcp2_cid *original_dcid);
+                    const struct address_proof *proof);
 void session_receive(struct http3_session *session, struct datagram_path *path,
                      struct span datagram);
 // Handles timers, delivers events and sends. It frees a session that is closing.

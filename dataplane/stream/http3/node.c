@@ -69,6 +69,7 @@ enum error http3_node_create(uint32_t workers, struct datagram_links *links,
     *made = (struct http3_node){
         .links = links, .all.inboxes = memory_need((workers + older) * sizeof(struct http3_inbox))};
     load_secret(made->secret, socket_path);
+    made->boot_time_ns = clock_realtime_ns() - clock_monotonic_ns();
     if (older > 0)
         made->generation = (uint8_t)(inherited->inboxes[0].generation + 1);
     bool good = true;

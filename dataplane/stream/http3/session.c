@@ -37,7 +37,7 @@ static ngtcp2_transport_params parameters_of(const struct http3_options *options
 }
 
 static bool create_connection(struct http3_session *session, const ngtcp2_pkt_hd *header,
-                              const ngtcp2_cid *original_dcid)
+                              const struct address_proof *proof)
 {
     struct http3_worker *worker = session->worker;
     const struct http3_options *options = &session->endpoint->options;
@@ -48,11 +48,14 @@ static bool create_connection(struct http3_session *session, const ngtcp2_pkt_hd
     settings.cc_algo = NGTCP2_CC_ALGO_BBR;
     settings.max_window = CONNECTION_WINDOW_MAX;
     ngtcp2_transport_params parameters = parameters_of(options);
-    parameters.original_dcid = original_dcid ? *original_dcid : header->dcid;
-    if (original_dcid) {
+    parameters.original_dcid = header->dcid;
+    if (proof->token_type != NGTCP2_TOKEN_TYPE_UNKNOWN) {
         settings.token = header->token;
         settings.tokenlen = header->tokenlen;
-        settings.token_type = NGTCP2_TOKEN_TYPE_RETRY;
+        settings.token_type = proof->token_type;
+    }
+    if (proof->token_type == NGTCP2_TOKEN_TYPE_RETRY) {
+        parameters.original_dcid = proof->original_dcid;
         parameters.retry_scid = header->dcid;
         parameters.retry_scid_present = 1;
     }
@@ -69,7 +72,7 @@ static bool create_connection(struct http3_session *session, const ngtcp2_pkt_hd
 
 bool session_accept(struct http3_endpoint *endpoint, struct datagram_path *path,
                     struct span datagram, const ngtcp2_pkt_hd *header,
-                    const ngtcp2_cid *original_dcid)
+                    const struct address_proof *proof)
 {
     struct http3_worker *worker = endpoint->worker;
     struct http3_session *session = buffers_allocate(worker->buffers, sizeof(*session));
@@ -94,7 +97,7 @@ bool session_accept(struct http3_endpoint *endpoint, struct datagram_path *path,
     timer_init(&session->timer, timer_fired);
     const struct http3_addresses addresses = path_addresses(path);
     session->client = worker->options.ops->opened(endpoint->listener, session, &addresses);
-    if (!create_connection(session, header, original_dcid)) {
+    if (!create_connection(session, header, proof)) {
         session_fail(session, NGHTTP3_H3_INTERNAL_ERROR, REFUSAL_NO_MEMORY);
         session->closes_silently = true;
         return true;
@@ -248,6 +251,7 @@ static void deliver_migration(struct http3_session *session)
 {
     const struct http3_addresses addresses = path_addresses(&session->path);
     session->migrated = false;
+    token_send(session);
     stats_add(&session->worker->options.counts->migrations, 1);
     session->worker->options.ops->migrated(session->client, &addresses);
 }
@@ -294,6 +298,7 @@ struct http3_session_info http3_session_info(const struct http3_session *session
                                        .streams = session->stream_count,
                                        .received_bytes = session->received_bytes,
                                        .sent_bytes = session->sent_bytes,
+                                       .round_trip_ns = session->link.round_trip_ns,
                                        .server_name = session->server_name,
                                        .subject = tls_client_name(session->certificate)};
 }

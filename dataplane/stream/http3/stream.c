@@ -10,7 +10,8 @@ struct http3_stream *quic_stream_create(struct http3_session *session, int64_t i
     struct http3_stream *stream = buffers_allocate(session->worker->buffers, sizeof(*stream));
     if (!stream)
         return NULL;
-    *stream = (struct http3_stream){.session = session, .id = id, .window_bytes = session->link.initial_bytes};
+    *stream = (struct http3_stream){
+        .session = session, .id = id, .window_bytes = session->link.initial_bytes};
     LINK_INSERT(stream, &session->streams);
     stream->credit = ngtcp2_conn_get_max_stream_data_left(session->quic, id);
     if (session->drain == DRAIN_NOTIFIED) // more may follow, which the final GOAWAY would reject

@@ -23,6 +23,12 @@ static void tick_by(struct http3_session *session, uint64_t deadline_ns)
         session->tick_ns = deadline_ns;
 }
 
+// Each fixed wait for the client is a floor.
+static uint64_t plus_round_trip(const struct http3_session *session, uint64_t floor_ns)
+{
+    return floor_ns + session->link.round_trip_ns;
+}
+
 // A PING keeps a quiet request alive. It must come before the client's idle timeout too.
 static uint64_t keepalive_interval_ns(const struct http3_session *session)
 {
@@ -84,7 +90,7 @@ static void stream_tick(struct http3_stream *stream)
         quic_stream_fail(stream, REFUSAL_HEAD_LATE, NGHTTP3_H3_REQUEST_INCOMPLETE);
     // RFC 9114 section 4.1: the client has the whole response, and need not finish its request.
     if (stream->released && stream->held_bytes == 0 && !stream->remote_end && !stream->moved &&
-        stream->stalled_ticks * TICK_NS >= DISCARD_WAIT_NS)
+        stream->stalled_ticks * TICK_NS >= plus_round_trip(session, DISCARD_WAIT_NS))
         ngtcp2_conn_shutdown_stream_read(session->quic, 0, stream->id, NGHTTP3_H3_NO_ERROR);
     stream->stalled_ticks = is_stalled(stream) ? stream->stalled_ticks + 1 : 0;
     stream->moved = false;
@@ -119,14 +125,15 @@ static bool client_has_reacted(const struct http3_session *session, uint64_t now
     ngtcp2_conn_info info;
     ngtcp2_conn_get_conn_info(session->quic, &info);
     return elapsed_ns > 2 * ngtcp2_conn_get_pto(session->quic) &&
-           (info.bytes_in_flight == 0 || elapsed_ns > DRAIN_WAIT_NS);
+           (info.bytes_in_flight == 0 || elapsed_ns > plus_round_trip(session, DRAIN_WAIT_NS));
 }
 
 // A client may discard the responses that it has acknowledged but not yet read when the connection
 // closes. So it gets some time, and more after a large one.
 static bool has_lingered(const struct http3_session *session, uint64_t now_ns)
 {
-    return session->stream_count == 0 && now_ns - session->idle_ns >= DRAIN_WAIT_NS &&
+    return session->stream_count == 0 &&
+           now_ns - session->idle_ns >= plus_round_trip(session, DRAIN_WAIT_NS) &&
            (session->worker->hurries || now_ns >= session->linger_ns);
 }
 
@@ -136,7 +143,7 @@ static void advance_drain(struct http3_session *session, uint64_t now_ns)
 {
     int error = 0;
     if (session->drain == DRAIN_WANTED) {
-        if (now_ns - session->established_ns < DRAIN_WAIT_NS)
+        if (now_ns - session->established_ns < plus_round_trip(session, DRAIN_WAIT_NS))
             return;
         ngtcp2_conn_extend_max_streams_bidi(session->quic, DRAIN_STREAMS);
         session->drain = DRAIN_CREDITED;
