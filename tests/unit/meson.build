@@ -225,7 +225,7 @@ unit_tests = [
   {'dir': 'dataplane/stream/http', 'prefix': 'http_',
     'deps': [rig_libs['conversation']],
     'shared': ['body', 'conditional', 'date', 'fault', 'field', 'forwarded', 'grpc', 'message',
-      'parse', 'path', 'scan', 'smuggling', 'write']},
+      'parse', 'path', 'receive_window', 'scan', 'smuggling', 'write']},
   {'dir': 'dataplane/stream/http2', 'prefix': 'http2_', 'deps': [http2_dep],
     'separate': ['request']},
   {'dir': 'dataplane/log', 'deps': [log_service_dep],

@@ -1,5 +1,6 @@
 #include "dataplane/stream/http/receive_window.h"
 
+#include "base/number.h"
 #include "base/os/clock.h"
 
 // The window is this multiple of what a round trip carries. Slow start doubles the rate before new
@@ -9,29 +10,36 @@
 #define DECAY_PART 8U
 // The time that the event loops at both ends may add to a round trip. A link with a shorter round
 // trip is near, and waiting for credit costs little there.
-#define SLACK_NS  (4 * NANOSECONDS_PER_MILLISECOND)
-#define GUESS_MAX (1U << 20)
+#define SLACK_NS   (4 * NANOSECONDS_PER_MILLISECOND)
+#define SHARE_PART 8U // of the spare memory, while all of it is spare
+#define GUESS_PART 4U // of that share
+#define GUESS_MAX  (1U << 20)
 
 static uint64_t excess(uint64_t value, uint64_t limit)
 {
     return value > limit ? value - limit : 0;
 }
 
-// Returns one stream's part of the memory below `ceiling`. The part shrinks with the square of what
-// is left, so early streams that fall quiet leave some for many later ones.
-static uint64_t spare_share(uint64_t used_bytes, uint64_t ceiling, uint32_t part)
+// Returns the most credit that one stream gets beyond its initial window. The share shrinks with
+// the square of what is left, so early streams that fall quiet leave some for many later ones.
+//
+// Windows stop at three eighths of the memory, so they alone never make it short. Allocated memory
+// weighs more than reserved memory, so slow readers stop them at a quarter.
+static uint64_t spare_share(const struct memory_usage *usage, uint32_t own_reserved_bytes)
 {
-    uint64_t spare = excess(ceiling, used_bytes);
-    return spare == 0 ? 0 : (spare * 1024 / ceiling) * spare / 1024 / part;
+    uint64_t allocated = usage->used_bytes - usage->reserved_bytes;
+    uint64_t load = usage->used_bytes + (allocated / 2) - own_reserved_bytes;
+    uint64_t ceiling = usage->limit_bytes / 8 * 3, spare = excess(ceiling, load);
+    return spare == 0 ? 0 : (spare * 1024 / ceiling) * spare / 1024 / SHARE_PART;
 }
 
 // Guesses that a new stream needs the window of an earlier one. A wrong guess holds memory until
-// the stream ends. So guesses stop at a quarter of the memory, and measured growth keeps the rest.
+// the stream ends, so a guess gets less than a measured need.
 static uint32_t guess(const struct receive_link *link, const struct memory_usage *usage)
 {
     if (link->round_trip_ns < SLACK_NS || link->learned_bytes <= link->initial_bytes)
         return link->initial_bytes;
-    uint64_t max = link->initial_bytes + spare_share(usage->used_bytes, usage->limit_bytes / 4, 16);
+    uint64_t max = link->initial_bytes + (spare_share(usage, 0) / GUESS_PART);
     uint32_t wanted = MIN(link->learned_bytes, GUESS_MAX);
     return (uint32_t)MIN(wanted, max);
 }
@@ -63,25 +71,28 @@ static void measure(struct receive_window *window, struct receive_link *link,
     }
     uint64_t bytes = (uint64_t)window->period_bytes + progress->read_bytes;
     window->period_bytes = (uint32_t)MIN(bytes, link->max_bytes);
+    uint64_t total = (uint64_t)window->total_bytes + progress->read_bytes;
+    window->total_bytes = (uint32_t)MIN(total, link->max_bytes);
     uint32_t needed = (uint32_t)MIN(GAIN * bytes, link->max_bytes);
     // While data waits, the owner limits the rate, and a larger window would only hold more.
     if (progress->waiting_bytes > 0 || needed <= link->initial_bytes)
         return;
     if (window->target_bytes == 0)
         window->target_bytes = guess(link, usage);
-    window->target_bytes = MAX(window->target_bytes, needed);
     if (bytes >= link->initial_bytes)
         link->learned_bytes = MAX(link->learned_bytes, needed);
+    // A body without a length may fall quiet at any time. Twice its size so far is still more than
+    // slow start can send.
+    if (progress->unread_bytes == UINT64_MAX)
+        needed = (uint32_t)MIN(needed, link->initial_bytes + (2 * total));
+    window->target_bytes = MAX(window->target_bytes, needed);
 }
 
 static uint32_t choose_credit(const struct receive_window *window, const struct receive_link *link,
                               const struct memory_usage *usage,
                               const struct receive_progress *progress)
 {
-    // Windows alone never make memory short: they stop at three eighths of it.
-    uint64_t own_bytes = (uint64_t)window->reserved_bytes + progress->waiting_bytes;
-    uint64_t share =
-        spare_share(excess(usage->used_bytes, own_bytes), usage->limit_bytes / 8 * 3, 4);
+    uint64_t share = spare_share(usage, window->reserved_bytes);
     uint64_t extra = excess(window->target_bytes, link->initial_bytes);
     extra = MIN(extra, share);
     // The initial window stays on top of the body's rest, for framing and padding.

@@ -22,6 +22,7 @@ struct receive_link {
 struct receive_window {
     uint64_t period_ns;      // the start of the round trip that is being measured
     uint32_t period_bytes;   // read since then
+    uint32_t total_bytes;    // read so far, up to the largest window
     uint32_t target_bytes;   // the window that the rate calls for; 0: none yet
     uint32_t reserved_bytes; // the peer's credit beyond the initial window
 };
@@ -41,5 +42,5 @@ uint32_t receive_window_start(struct receive_window *window, const struct receiv
 // Returns the credit to send now, which is 0 or at least half of the initial window.
 uint32_t receive_window_update(struct receive_window *window, struct receive_link *link,
                                struct memory_usage *usage, const struct receive_progress *progress);
-// Ends the reservation, once no more data can arrive or wait. It may be called again.
+// Ends the reservation, once no more data can arrive. It may be called again.
 void receive_window_release(struct receive_window *window, struct memory_usage *usage);
