@@ -194,6 +194,8 @@ static bool handle(struct peer *peer, const struct frame *frame)
         for (const uint8_t *at = frame->payload; at < frame->payload + frame->size; at += 6) {
             if (at[1] == NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE)
                 peer->initial_window = number_at(at + 2);
+            if (at[1] == NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS)
+                peer->max_streams = number_at(at + 2);
         }
         if (peer->withholds_acks)
             return false;

@@ -22,7 +22,8 @@ enum {
 enum {
     END_STREAM = 1,
     ACK = 1,
-    END_HEADERS = 4
+    END_HEADERS = 4,
+    PADDED = 8
 };
 
 #define FRAME_SIZE_MAX 16384
@@ -39,6 +40,7 @@ struct peer {
     bool withholds_acks;    // peer_next() returns SETTINGS, instead of acknowledging them
     int64_t window;         // of the connection, for what this peer sends
     int64_t initial_window; // of a stream
+    uint32_t max_streams;   // of the last SETTINGS that had the limit
     int64_t credit[64];     // by stream: WINDOW_UPDATE received, less DATA sent
 };
 

@@ -446,6 +446,15 @@ static void a_stalled_upload_blocks_no_other_stream(void **state)
     finish(server);
 }
 
+static int open_with_stopped_clock(void **state)
+{
+    rig_clock_stop();
+    return client_open_rig(state);
+}
+
+#define TIMED_TEST(test) \
+    cmocka_unit_test_setup_teardown(test, open_with_stopped_clock, content_close)
+
 static void the_window_grows_while_the_server_keeps_up(void **state)
 {
     static char bytes[32768];
@@ -457,7 +466,56 @@ static void the_window_grows_while_the_server_keeps_up(void **state)
         assert_int_equal(recv(server, bytes, sizeof(bytes), MSG_WAITALL), sizeof(bytes));
         peer_sync(&client);
     }
-    assert_in_range(client.initial_window + client.credit[0], 6 << 20, 8 << 20);
+    assert_in_range(client.initial_window + client.credit[0], 2 << 20, 4 << 20);
+    finish(server);
+}
+
+// Section 6.1. The window has grown and shrunk before, so nghttp2 itself would not renew it.
+static void padding_does_not_use_up_a_window(void **state)
+{
+    static char bytes[32768];
+    static const uint8_t padding[256] = {255};
+    client_connect();
+    peer_send_headers(&client, 1, 0, POST "content-length: 1048577\n");
+    int server = content_accept();
+    for (int i = 0; i < 32; i++) {
+        assert_int_equal(peer_fill_window(&client, 1, sizeof(bytes)), sizeof(bytes));
+        assert_int_equal(recv(server, bytes, sizeof(bytes), MSG_WAITALL), sizeof(bytes));
+        peer_sync(&client);
+    }
+    for (int i = 0; i < 600; i++) {
+        assert_true(client.initial_window + client.credit[0] >= (int64_t)sizeof(padding));
+        peer_send(&client, DATA, PADDED, 1, padding, sizeof(padding));
+        peer_sync(&client);
+    }
+    peer_send_text(&client, 1, END_STREAM, "!");
+    rig_hear(server, "!");
+    finish(server);
+}
+
+// The client acknowledges SETTINGS after 1.5 s.
+static void a_distant_client_gets_a_round_trip_more(void **state)
+{
+    struct frame frame;
+    peer_open_client(&client, rig_connect(&rig));
+    client.withholds_acks = true;
+    peer_expect(&client, SETTINGS, 0, &frame);
+    rig_outlast_ms(&rig, 1500);
+    peer_send(&client, SETTINGS, ACK, 0, NULL, 0);
+    peer_send_headers(&client, 1, 0, REQUEST("TRACE", "/") "content-length: 5\n");
+    peer_expect_headers(&client, 1, false, ":status: 400\n");
+    peer_expect_error(&client, 1, "Bad Request");
+    peer_send_headers(&client, 3, 0, GET);
+    peer_sync(&client);
+    for (int tick = 0; tick < 3; tick++)
+        rig_outlast_ms(&rig, 510);
+    peer_sync(&client); // stream 1 is not reset yet
+    peer_send_text(&client, 3, END_STREAM, "");
+    int server = content_accept();
+    assert_string_equal(content_header("Transfer-Encoding"), "");
+    for (int tick = 0; tick < 2; tick++)
+        rig_outlast_ms(&rig, 510);
+    peer_expect_reset(&client, 1, NO_ERROR);
     finish(server);
 }
 
@@ -677,7 +735,9 @@ int main(void)
         CLIENT_TEST(a_stream_whose_last_frame_is_still_queued_does_not_time_out),
         CLIENT_TEST(resets_for_data_in_flight_do_not_end_the_connection),
         CLIENT_TEST(a_stalled_upload_blocks_no_other_stream),
-        CLIENT_TEST(the_window_grows_while_the_server_keeps_up),
+        TIMED_TEST(the_window_grows_while_the_server_keeps_up),
+        TIMED_TEST(padding_does_not_use_up_a_window),
+        TIMED_TEST(a_distant_client_gets_a_round_trip_more),
         CLIENT_TEST(the_cache_serves_hits),
         CLIENT_TEST(filters_apply),
         CLIENT_TEST(websockets_are_tunnelled),

@@ -62,11 +62,81 @@ static void a_tunnel_keeps_the_data_before_a_reset_without_error(void **unused)
     peer_close(&server);
 }
 
+static int open_with_stopped_clock(void **state)
+{
+    rig_clock_stop();
+    return content_open(state);
+}
+
+// Returns the credit that comes with a request after a download of 256 KiB.
+static int64_t credit_after_download(uint32_t settings_ms, uint32_t response_ms)
+{
+    static const char get[] = "GET / HTTP/1.1\r\nHost: h\r\n\r\n";
+    static char bytes[8192];
+    int client = begin(get, 0, 0);
+    rig_outlast_ms(&rig, settings_ms);
+    peer_expect_headers(&server, 1, true, ":method: GET\n"); // it acknowledges SETTINGS
+    rig_outlast_ms(&rig, response_ms);
+    peer_send_headers(&server, 1, 0, ":status: 200\ncontent-length: 1000000\n");
+    assert_int_equal(content_read_head(client), 200);
+    for (int i = 0; i < 32; i++) {
+        assert_int_equal(peer_fill_window(&server, 1, sizeof(bytes)), sizeof(bytes));
+        assert_int_equal(recv(client, bytes, sizeof(bytes), MSG_WAITALL), sizeof(bytes));
+        peer_sync(&server);
+    }
+    int other = rig_request(&rig, get);
+    peer_expect_headers(&server, 3, true, ":method: GET\n");
+    peer_sync(&server);
+    close(client);
+    close(other);
+    peer_close(&server);
+    return server.credit[1];
+}
+
+static void a_request_to_a_distant_server_brings_credit(void **unused)
+{
+    assert_in_range(credit_after_download(80, 80), 64 << 10, 1 << 20);
+}
+
+static void a_request_to_a_near_server_that_is_slow_brings_none(void **unused)
+{
+    assert_int_equal(credit_after_download(0, 80), 0);
+}
+
+// RFC 9113 section 6.9.2: the server's window becomes negative when it applies our SETTINGS.
+static void a_late_acknowledgement_of_settings_stalls_no_response(void **unused)
+{
+    static char bytes[8192];
+    struct frame frame;
+    int client = begin("GET / HTTP/1.1\r\nHost: h\r\n\r\n", 0, 0);
+    server.withholds_acks = true;
+    peer_expect(&server, SETTINGS, 0, &frame);
+    peer_expect_headers(&server, 1, true, ":method: GET\n");
+    peer_send_headers(&server, 1, 0, ":status: 200\ncontent-length: 1000000\n");
+    assert_int_equal(content_read_head(client), 200);
+    for (int i = 0; i < 5; i++) {
+        rig_outlast_ms(&rig, 10); // too slow for the window to grow
+        peer_send(&server, DATA, 0, 1, bytes, sizeof(bytes));
+        assert_int_equal(recv(client, bytes, sizeof(bytes), MSG_WAITALL), sizeof(bytes));
+    }
+    peer_send(&server, SETTINGS, ACK, 0, NULL, 0);
+    peer_sync(&server);
+    peer_sync(&server);
+    assert_true(server.initial_window + server.credit[0] >= 16384);
+    close(client);
+    peer_close(&server);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         CONTENT_TEST(uploads_take_turns_at_the_window_of_the_connection),
         CONTENT_TEST(a_tunnel_keeps_the_data_before_a_reset_without_error),
+        CONTENT_TEST(a_late_acknowledgement_of_settings_stalls_no_response),
+        cmocka_unit_test_setup_teardown(a_request_to_a_distant_server_brings_credit,
+                                        open_with_stopped_clock, content_close),
+        cmocka_unit_test_setup_teardown(a_request_to_a_near_server_that_is_slow_brings_none,
+                                        open_with_stopped_clock, content_close),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,6 @@
 // The callbacks of nghttp2. They record events in the streams, whose owners get them after the
 // whole input is read. So a request that is reset in the same read never starts, and a short body
 // arrives together with its headers.
-#include "base/os/clock.h"
 #include "dataplane/stream/http2/http2_priv.h"
 
 // A peer that acknowledges SETTINGS later than this is slow, and not that far away.
@@ -111,8 +110,8 @@ static bool admit_frame(struct http2_stream *stream, bool is_valid, size_t data_
     return is_valid && is_wanted(stream);
 }
 
-// The acknowledgement of the first SETTINGS gives the round trip, and a faster response corrects it.
-// Unlike TCP's measurement, this one reaches past a TCP proxy. It needs no PING.
+// The acknowledgement of the first SETTINGS gives the round trip, and a faster response corrects
+// it. Unlike TCP's measurement, this one reaches past a TCP proxy. It needs no PING.
 static void measure_round_trip(struct http2_session *session, uint64_t sent_ns, uint64_t max_ns)
 {
     uint64_t elapsed_ns = transport_now_ns(session->worker->transport) - sent_ns;
@@ -121,9 +120,16 @@ static void measure_round_trip(struct http2_session *session, uint64_t sent_ns, 
 
 static void settings_acknowledged(struct http2_session *session)
 {
-    if (session->started_ns)
-        measure_round_trip(session, session->started_ns, ROUND_TRIP_MAX_NS);
+    session->awaits_settings_ack = false;
+    if (!session->started_ns)
+        return;
+    measure_round_trip(session, session->started_ns, ROUND_TRIP_MAX_NS);
     session->started_ns = 0;
+    // The initial window applies from now on, also to the streams that have used some of it.
+    for (struct http2_stream *stream = session->streams; stream; stream = stream->next) {
+        if (stream->received_bytes > 0 && is_wanted(stream))
+            stream_update_window(stream, 0);
+    }
 }
 
 static void end_headers(struct http2_stream *stream, bool end)
@@ -236,7 +242,9 @@ static int frame_invalid(nghttp2_session *library, const nghttp2_frame *frame, i
     // ends the connection.
     if (error == NGHTTP2_ERR_REFUSED_STREAM && session->ops->rejected)
         session->ops->rejected(session, HTTP2_CAUSE_STREAMS);
-    else if (error == NGHTTP2_ERR_PROTO && session->open_streams >= session->options.max_streams)
+    else if (error == NGHTTP2_ERR_PROTO &&
+             session->open_streams >= nghttp2_session_get_local_settings(
+                                          library, NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS))
         session->cause = HTTP2_CAUSE_STREAMS;
     return 0;
 }
@@ -295,6 +303,9 @@ static int frame_sent(nghttp2_session *library, const nghttp2_frame *frame, void
             headers_sent(stream, &frame->headers);
         if (end)
             stream_end_was_sent(stream);
+        break;
+    case NGHTTP2_SETTINGS:
+        rates_earn(session, &frame->hd);
         break;
     case NGHTTP2_RST_STREAM:
         input_note_reset(session, frame->hd.stream_id);

@@ -78,7 +78,7 @@ struct http2_ops {
 
 struct http2_options {
     bool server;
-    uint32_t max_streams;       // that a client may open at once; unused by a client
+    uint32_t max_streams;       // that a client may open besides its tunnels; unused by a client
     uint32_t max_header_bytes;  // of a received block, up to HTTP_HEAD_SIZE_MAX
     uint32_t max_window_bytes;  // to which the receive window of a fast stream grows
     uint64_t header_timeout_ns; // from the start of a header block to its end; 0: none
@@ -165,6 +165,7 @@ struct http2_session {
     bool draining; // no new stream can begin: GOAWAY was sent or received, or it is closed
     bool closing;  // the connection is being closed, or is closed
     uint64_t received_bytes, sent_bytes;
+    struct receive_link link; // its round trip is measured in frames.c
     const char *goaway_error; // the name of the error code in the peer's GOAWAY, or NULL; static
 
     // Private from here on.
@@ -176,15 +177,17 @@ struct http2_session {
     uint8_t cause;  // enum http2_cause
     uint8_t drain;  // enum drain_step
     uint16_t tokens[HTTP2_RATES];
-    bool has_new_data; // a stream has queued data since the last send
+    uint32_t tunnel_count;   // of the open streams
+    uint32_t tunnel_streams; // by which the last SETTINGS exceeds `max_streams`; see tunnel.c
+    bool awaits_settings_ack;
+    bool has_new_data;                   // a stream has queued data since the last send
     uint32_t queued_bytes, open_streams; // sums over the streams
-    uint32_t stream_share;                             // of the connection's window, for one stream
-    uint64_t data_offset;     // where the last DATA frame ends in the connection
-    uint64_t delivered_bytes; // that the peer had at the last tick with queued data
+    uint32_t stream_share;               // of the connection's window, for one stream
+    uint64_t data_offset;                // where the last DATA frame ends in the connection
+    uint64_t delivered_bytes;            // that the peer had at the last tick with queued data
     uint32_t stalled_ms, drain_ms;
     uint64_t refilled_ns; // when `tokens` last grew with time
-    uint64_t started_ns;  // when the preface was queued; 0: the peer has acknowledged it
-    struct receive_link link;
+    uint64_t started_ns;  // when the first SETTINGS was queued; 0: the peer has acknowledged it
     struct http2_options options;
     struct http2_keepalive keepalive;
     struct http2_input input;

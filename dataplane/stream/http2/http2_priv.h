@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/bytes/span_text.h"
+#include "base/os/clock.h"
 #include "dataplane/stream/http2/http2.h"
 
 #define FRAME_HEADER_SIZE 9u
@@ -89,6 +90,11 @@ static inline nghttp2_session *session_library(struct http2_session *session)
         session_start_ticking(session);
     session->active = true;
     return session->library;
+}
+
+static inline uint32_t session_round_trip_ms(const struct http2_session *session)
+{
+    return (uint32_t)(session->link.round_trip_ns / NANOSECONDS_PER_MILLISECOND);
 }
 
 // Has events delivered and frames sent at the end of this event-loop iteration.
@@ -229,3 +235,5 @@ void stream_close(struct http2_stream *stream, enum http2_cause cause);
 // tunnel.c
 
 extern const struct http2_ops tunnel_stream_ops;
+// Gives a client one more stream for each of its tunnels. Call it before sending.
+void tunnel_adjust_stream_limit(struct http2_session *session);

@@ -55,6 +55,10 @@ static void earn(struct http2_session *session, enum http2_cause cause, uint64_t
 
 void rates_earn(struct http2_session *session, const nghttp2_frame_hd *sent)
 {
+    if (sent->type == NGHTTP2_SETTINGS) {
+        earn(session, HTTP2_CAUSE_SETTINGS, !(sent->flags & NGHTTP2_FLAG_ACK));
+        return;
+    }
     if (sent->type == NGHTTP2_HEADERS)
         earn(session, HTTP2_CAUSE_RESETS, 1);
     earn(session, HTTP2_CAUSE_PINGS, 1); // gRPC measures the bandwidth with them

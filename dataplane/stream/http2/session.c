@@ -11,7 +11,8 @@
 
 // A tick checks the timeouts. A session that had no stream for a whole tick goes to sleep.
 #define TICK_MS 500u
-// How long a server waits for the reply to its PING before it sends the final GOAWAY.
+// How long a server waits for the reply to its PING before it sends the final GOAWAY, besides
+// a round trip.
 #define DRAIN_WAIT_MS 1000u
 
 // The initial window of a stream is this part of the memory limit, within bounds. A client may send
@@ -132,6 +133,7 @@ static void send_frames(struct http2_session *session)
     do {
         streams_deliver(session);
         notify_change(session);
+        tunnel_adjust_stream_limit(session);
         bool was_congested = session->congested;
         if (session->closing || !output_fill(session))
             break;
@@ -285,7 +287,8 @@ static void tick(struct timer *timer, uint64_t now_ns, void *context)
     keepalive_tick(session, now_ns);
     if (assembly_is_late(session, now_ns))
         http2_session_close(session, HTTP2_CAUSE_HEADERS_LATE);
-    if (session->drain == DRAIN_NOTIFIED && (session->drain_ms += tick_ms(session)) > DRAIN_WAIT_MS)
+    if (session->drain == DRAIN_NOTIFIED &&
+        (session->drain_ms += tick_ms(session)) > DRAIN_WAIT_MS + session_round_trip_ms(session))
         session_finish_drain(session);
     check_stalls(session);
     for (struct http2_stream *stream = session->streams; stream; stream = stream->next) {
@@ -368,6 +371,7 @@ bool http2_session_start(struct http2_session *session, struct http2_worker *wor
     CHECK(options->max_header_bytes <= HTTP_HEAD_SIZE_MAX);
     *session = (struct http2_session){
         .connection = connection,
+        .awaits_settings_ack = true,
         .started_ns = transport_now_ns(worker->transport),
         .link = {.initial_bytes = http2_initial_window(worker, options->server),
                  .max_bytes = options->max_window_bytes},

@@ -5,7 +5,7 @@
 #include "base/containers/link.h"
 #include "dataplane/stream/http2/http2_priv.h"
 
-// How long a client has to read an early response before its upload is reset.
+// How long a client has to read an early response before its upload is reset, besides a round trip.
 #define LINGER_MS 500u
 
 struct http2_stream *stream_create(struct http2_session *session)
@@ -127,7 +127,8 @@ void stream_await_response(struct http2_stream *stream)
     struct http2_session *session = stream->session;
     stream->requested_ns = transport_now_ns(session->worker->transport);
     if (!stream->is_head && !stream->connects && !stream->released)
-        send_credit(stream, receive_window_start(&stream->window, &session->link, usage_of(stream)));
+        send_credit(stream,
+                    receive_window_start(&stream->window, &session->link, usage_of(stream)));
 }
 
 void stream_update_window(struct http2_stream *stream, uint32_t read_bytes)
@@ -138,9 +139,13 @@ void stream_update_window(struct http2_stream *stream, uint32_t read_bytes)
         receive_window_release(&stream->window, usage_of(stream));
         return;
     }
-    // nghttp2 knows the credit best, because padding uses it too.
-    int32_t credit =
-        nghttp2_session_get_stream_local_window_size(session_library(session), stream->id);
+    // nghttp2 knows the credit best, because padding uses it too. It is negative if the peer has
+    // applied our SETTINGS late (RFC 9113 section 6.9.2).
+    nghttp2_session *library = session_library(session);
+    int32_t credit = nghttp2_session_get_stream_effective_local_window_size(library, stream->id) -
+                     nghttp2_session_get_stream_effective_recv_data_length(library, stream->id);
+    if (credit < 0)
+        send_credit(stream, (uint32_t)-credit);
     const struct receive_progress progress = {
         .now_ns = transport_now_ns(session->worker->transport),
         .unread_bytes = stream->has_length ? stream->length - stream->read_bytes : UINT64_MAX,
@@ -260,7 +265,7 @@ static void stop_peer(struct http2_stream *stream)
 void stream_linger(struct http2_stream *stream, uint32_t elapsed_ms)
 {
     stream->lingered_ms += elapsed_ms;
-    if (stream->lingered_ms > LINGER_MS)
+    if (stream->lingered_ms > LINGER_MS + session_round_trip_ms(stream->session))
         send_reset(stream, HTTP2_NO_ERROR);
 }
 
@@ -304,6 +309,7 @@ void stream_close(struct http2_stream *stream, enum http2_cause cause)
         stream->cause = (uint8_t)(cause ? cause : HTTP2_CAUSE_CLOSED);
     stream->closed = true;
     session->open_streams--;
+    session->tunnel_count -= stream->is_tunnel;
     drop_output(stream);
     stream_make_ready(stream);
 }

@@ -4,6 +4,10 @@
 
 #include "dataplane/stream/http2/http2_priv.h"
 
+// Chromium opens no more streams than this on a connection, whatever the server's limit is.
+#define BROWSER_STREAMS_MAX 256U
+#define MANY_TUNNELS        (BROWSER_STREAMS_MAX / 4 * 3)
+
 // Freed with its stream.
 struct stream_connection {
     struct connection base; // first
@@ -121,7 +125,29 @@ struct connection *http2_stream_connection(struct http2_stream *stream)
     connection_init_timer(&self->base);
     stream->owner = self;
     stream->is_tunnel = true;
+    stream->session->tunnel_count += !stream->closed;
     stream->receives = false;
     stream->end_read = false; // the new user has yet to learn of it
     return &self->base;
+}
+
+// A browser puts its WebSockets on the connection of its pages, and never opens a second one
+// because of the stream limit. So the limit follows the tunnels. When they fill the browser's own
+// limit, GOAWAY sends new requests to another connection. That also bounds the tunnels, which stay.
+void tunnel_adjust_stream_limit(struct http2_session *session)
+{
+    if (!session->options.server)
+        return;
+    if (session->tunnel_count >= MANY_TUNNELS && session->open_streams >= BROWSER_STREAMS_MAX)
+        http2_session_drain(session);
+    // nghttp2 keeps each SETTINGS until it is acknowledged.
+    if (session->tunnel_count == session->tunnel_streams || session->draining ||
+        session->awaits_settings_ack)
+        return;
+    const nghttp2_settings_entry limit = {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS,
+                                          session->options.max_streams + session->tunnel_count};
+    if (nghttp2_submit_settings(session_library(session), NGHTTP2_FLAG_NONE, &limit, 1) != 0)
+        http2_session_close(session, HTTP2_CAUSE_NO_MEMORY);
+    session->tunnel_streams = session->tunnel_count;
+    session->awaits_settings_ack = true;
 }

@@ -99,6 +99,11 @@ static void drain(struct client *client)
     http2_session_drain(&client->http2->session);
 }
 
+static uint64_t round_trip_ns(const struct client *client)
+{
+    return client->http2->session.link.round_trip_ns;
+}
+
 static bool covers_host(const struct client *client, struct span host)
 {
     return tls_covers_host(client->connection, host);
@@ -116,6 +121,7 @@ static const struct mux_ops mux_ops = {
     .send_body = send_body,
     .release = release,
     .to_connection = to_connection,
+    .round_trip_ns = round_trip_ns,
     .covers_host = covers_host,
     .describe = client_describe_peer,
 };

@@ -64,6 +64,11 @@ static void drain(struct client *client)
     http3_session_drain(client->udp_session);
 }
 
+static uint64_t round_trip_ns(const struct client *client)
+{
+    return http3_session_info(client->udp_session).round_trip_ns;
+}
+
 static bool covers_host(const struct client *client, struct span host)
 {
     return http3_session_covers_host(client->udp_session, host);
@@ -93,6 +98,7 @@ static const struct mux_ops mux_ops = {
     .send_response = send_response,
     .send_body = send_body,
     .release = release,
+    .round_trip_ns = round_trip_ns,
     .covers_host = covers_host,
     .describe = describe_peer,
 };

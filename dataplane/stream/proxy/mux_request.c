@@ -3,7 +3,8 @@
 #include "dataplane/stream/proxy/mux_request_priv.h"
 
 // How long a request without Content-Length waits for its first data or its end. A method that
-// usually has no body waits long enough for the retransmission of a lost end.
+// usually has no body waits long enough for the retransmission of a lost end. The client's round
+// trip is added to both.
 #define PEEK_WAIT_NS          (100 * NANOSECONDS_PER_MILLISECOND)
 #define PEEK_WAIT_BODILESS_NS NANOSECONDS_PER_SECOND
 
@@ -115,7 +116,8 @@ static void peek_and_start(struct mux_request *request)
                            method == HTTP_OPTIONS || method == HTTP_TRACE;
         request->peeks = true;
         timer_start(timers_of(request), &request->body_timer,
-                    now_of(request->client) + (is_bodiless ? PEEK_WAIT_BODILESS_NS : PEEK_WAIT_NS));
+                    now_of(request->client) + request->ops->round_trip_ns(request->client) +
+                        (is_bodiless ? PEEK_WAIT_BODILESS_NS : PEEK_WAIT_NS));
     }
 }
 

@@ -31,6 +31,7 @@ struct mux_ops {
     void (*release)(void *stream, enum mux_end end);
     struct connection *(*to_connection)(void *stream); // NULL: the codec has no tunnels
 
+    uint64_t (*round_trip_ns)(const struct client *client);
     bool (*covers_host)(const struct client *client, struct span host);
     bool (*describe)(const struct http_peer *peer, enum http_peer_property property, char *out,
                      size_t size);
