@@ -326,7 +326,9 @@ static const struct schema_field limits_fields[] = {
      .least = 1,
      .most = 1024,
      .initial = "128",
-     .help = "The maximum number of concurrent requests on one HTTP/2 or HTTP/3 connection."},
+     .help =
+         "The maximum number of concurrent requests on one HTTP/2 or HTTP/3 connection, besides "
+         "WebSockets."},
 };
 
 static const struct schema_record limits_record = {
