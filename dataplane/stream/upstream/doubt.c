@@ -49,7 +49,7 @@ void doubt_watch(struct upstream *upstream)
     if (!connection || now_ns - connection_received_ns(connection) < CHECK_NS)
         return;
     upstream->doubt_since_ns = now_ns;
-    upstream->doubt_timer.fire = check;
+    timer_init(&upstream->doubt_timer, check);
     timer_start(transport_timers(transport), &upstream->doubt_timer, now_ns + LIVENESS_QUIET_NS);
 }
 

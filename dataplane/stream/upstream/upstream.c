@@ -140,9 +140,12 @@ static bool has_stalled(const struct upstream *upstream)
 // Returns true if the attempt has waited in vain because the path to the server is broken.
 static bool was_cut_off(const struct upstream *upstream, enum outcome outcome)
 {
-    struct connection *connection = upstream_carrier(upstream);
-    return (outcome == OUTCOME_TIMEOUT || outcome == OUTCOME_ABANDONED) && connection &&
-           !upstream->dispatch.attempt.ending.detail && connection_is_in_doubt(connection);
+    const enum cause cause = (enum cause)upstream->dispatch.attempt.ending.cause;
+    const bool has_waited = cause == CAUSE_TIMEOUT || cause == CAUSE_DEADLINE ||
+                            cause == CAUSE_NO_RESPONSE ||
+                            (cause == CAUSE_NONE && outcome == OUTCOME_ABANDONED);
+    struct connection *connection = has_waited ? upstream_carrier(upstream) : NULL;
+    return connection && connection_is_in_doubt(connection);
 }
 
 static void end_attempt(struct upstream *upstream, enum outcome outcome, bool persists)
