@@ -250,6 +250,81 @@ static void an_ignored_probe_steers_requests_away(void **unused)
     serve_on_new_connection();
 }
 
+// Returns the server's end of the second connection, which has yet to send SETTINGS.
+static struct peer *stay_silent_for_three_requests(struct peer *server, int waiting[3])
+{
+    for (uint32_t i = 0; i < 3; i++) {
+        rig_outlast_ms(&rig, 1100);
+        waiting[i] = get();
+        uint8_t payload[FRAME_SIZE_MAX];
+        if (i == 1)
+            skip_to_ping(server, payload);
+        peer_expect_headers(server, 3 + (2 * i), true, "");
+    }
+    return accept_silently(NULL);
+}
+
+static void patient_requests_move_once_another_connection_works(void **unused)
+{
+    int waiting[3];
+    configure("", "connections: {protocol: http2},");
+    struct peer *spare = stay_silent_for_three_requests(serve_on_new_connection(), waiting);
+    peer_send_setting(spare, 0, 0);
+    peer_sync(spare);
+    const int client = get();
+    peer_expect_headers(spare, 1, true, "");
+    respond(spare, 1, client);
+}
+
+static void a_server_that_computes_keeps_getting_requests(void **unused)
+{
+    int waiting[3];
+    configure("", "connections: {protocol: http2},");
+    struct peer *server = serve_on_new_connection();
+    stay_silent_for_three_requests(server, waiting);
+    const int client = get();
+    peer_expect_headers(server, 9, true, "");
+    rig_outlast_ms(&rig, 10000);
+    respond(server, 9, client);
+    respond(server, 3, waiting[0]);
+}
+
+static void a_ping_outlasts_an_outage(void **unused)
+{
+    configure("", "timeout: 1s, connections: {protocol: http2, keepalive-time: 1h},");
+    const int client = keep(connect_client());
+    rig_say(client, "POST /s/m HTTP/1.1\r\nHost: h\r\nContent-Type: application/grpc\r\n"
+                    "Content-Length: 0\r\n\r\n");
+    struct peer *server = accept_server();
+    peer_expect_headers(server, 1, true, "");
+    peer_sync(server);
+    forget(server->fd);
+    rig_outlast_ms(&rig, 121 * 60 * 1000);
+    RIG_AWAIT(far_end_of(server->fd).tcpi_retransmits >= 1);
+    rig_outlast_ms(&rig, 45 * 60 * 1000);
+    remember(server->fd);
+    peer_send_headers(server, 1, END_STREAM, ":status: 200\ncontent-length: 0\n");
+    assert_int_equal(content_read_head(client), 200);
+}
+
+// The server's kernel has taken only a part of the upload, so the rest is still on its way.
+static void an_http2_upload_that_progresses_outlasts_the_timeout(void **unused)
+{
+    static char body[30000];
+    configure("", "timeout: 100ms, connections: {protocol: http2},");
+    assert_int_equal(setsockopt(rig.servers[0], SOL_SOCKET, SO_RCVBUF, &(int){4096}, sizeof(int)),
+                     0);
+    struct peer *server = serve_on_new_connection();
+    const int client = keep(connect_client());
+    memset(body, 'x', sizeof(body) - 1);
+    rig_say(client, "POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 29999\r\n\r\n");
+    rig_say(client, body);
+    peer_expect_headers(server, 3, false, "");
+    rig_outlast_ms(&rig, 150);
+    peer_expect_text(server, 3, true, body);
+    respond(server, 3, client);
+}
+
 static void a_slow_http2_server_gets_one_probe_and_keeps_its_connection(void **unused)
 {
     uint8_t payload[FRAME_SIZE_MAX];
@@ -326,6 +401,10 @@ int main(int argc, char **argv)
         TEST(the_trial_of_a_breaker_gets_a_new_connection),
         TEST(new_requests_avoid_a_forgotten_http2_connection),
         TEST(an_ignored_probe_steers_requests_away),
+        TEST(patient_requests_move_once_another_connection_works),
+        TEST(a_server_that_computes_keeps_getting_requests),
+        TEST(a_ping_outlasts_an_outage),
+        TEST(an_http2_upload_that_progresses_outlasts_the_timeout),
         TEST(a_slow_http2_server_gets_one_probe_and_keeps_its_connection),
         TEST(sending_to_a_client_does_not_postpone_its_ping),
         TEST(a_relay_ends_with_a_dead_peer_and_outlasts_a_slow_one),

@@ -13,9 +13,10 @@
 #define PROBES         5U
 #define DOUBT_TIMEOUTS 2U
 
+// The probes span about `idle_s`, so a quiet connection outlasts an outage of nearly that length.
 static uint32_t probe_interval_s(uint32_t idle_s)
 {
-    return idle_s > PROBES ? idle_s / (PROBES + 1) : 1;
+    return MAX(idle_s / (PROBES - 1), 1U);
 }
 
 uint16_t keepalive_enable(int fd, uint64_t idle_ns)
@@ -81,7 +82,7 @@ static void check_silence(struct timer *timer, uint64_t now_ns, void *context)
 void socket_await_acknowledgement(struct socket_connection *self)
 {
     timer_init(&self->liveness, check_silence);
-    check_again(self, silence_limit_ms(self) - (self->keepalive_s * 1000ULL));
+    check_again(self, self->keepalive_s * 1000ULL);
 }
 
 uint64_t connection_received_ns(struct connection *connection)

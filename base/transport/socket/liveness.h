@@ -13,7 +13,7 @@ struct connection;
 #define LIVENESS_QUIET_NS 400000000ULL
 
 // Fails a plain socket's connection with ETIMEDOUT once the peer is gone. That takes about twice
-// `idle_ns` on a quiet connection, and under three times with data in flight.
+// `idle_ns` on a quiet connection, and over three times with data in flight.
 void transport_keep_alive(struct connection *connection, uint64_t idle_ns);
 
 // Returns when the connection was established, or has last read data.

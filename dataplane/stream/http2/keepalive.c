@@ -54,13 +54,21 @@ static bool may_compute(const struct http2_session *session, uint64_t now_ns)
            !connection_is_in_doubt(session->connection);
 }
 
+// An outage delays a PING by up to twice its length, because TCP backs off.
+static bool is_retransmitted(const struct http2_session *session, uint64_t now_ns)
+{
+    return now_ns < session->keepalive.pinged_ns + (2 * session->options.keepalive_ns) &&
+           connection_unanswered(session->connection) > 0;
+}
+
 static void await_ack(struct http2_session *session, uint64_t now_ns)
 {
     struct http2_keepalive *self = &session->keepalive;
     if (self->deadline_ns && (now_ns < self->deadline_ns || may_compute(session, now_ns)))
         return;
     // A slow reader acknowledges the data before the PING, bit by bit.
-    if (connection_progresses(session->connection) || !self->deadline_ns) {
+    if (connection_progresses(session->connection) || !self->deadline_ns ||
+        is_retransmitted(session, now_ns)) {
         self->deadline_ns = now_ns + ack_timeout_ns(session);
         return;
     }

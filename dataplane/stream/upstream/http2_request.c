@@ -41,6 +41,17 @@ bool http2_is_suitable(const struct upstream *upstream)
            server_may_speak_http2(server, dispatch_now_ns(&upstream->dispatch));
 }
 
+// Returns true if the request is still crossing a slow path, so the server cannot have responded.
+static bool is_arriving(const struct upstream *upstream)
+{
+    struct connection *connection = upstream_carrier(upstream);
+    const struct http2_stream *stream = upstream->http2.stream;
+    return connection && stream && http_has_body(upstream->request) && !upstream->responding &&
+           upstream->session->http2.sent_bytes - stream->sent_offset <
+               connection_unacknowledged(connection) &&
+           connection_progresses(connection) && !connection_is_in_doubt(connection);
+}
+
 static void timer_expired(struct timer *timer, uint64_t now_ns, void *context)
 {
     struct upstream *upstream = CONTAINER_OF(timer, struct upstream, http2.timer);
@@ -50,6 +61,8 @@ static void timer_expired(struct timer *timer, uint64_t now_ns, void *context)
     if (attempt->timeout_ns > now_ns ||
         transport_extend(upstream->pool->transport, &attempt->mark, &attempt->timeout_ns))
         timer_start(timers_of(upstream), timer, attempt->timeout_ns);
+    else if (now_ns < upstream->dispatch.deadline_ns && is_arriving(upstream))
+        upstream->ops->flow(upstream);
     else
         upstream_time_out(upstream);
 }
@@ -179,7 +192,6 @@ static void release(struct upstream *upstream, bool persists)
     if (upstream->http2.tunnel) {
         connection_close(upstream->http2.tunnel, true);
     } else if (stream) {
-        // A proxy in front of the server may acknowledge what never arrives there.
         if (!persists && is_silent(upstream) && stream->headers_sent &&
             !upstream_awaits_body(upstream))
             http2_session_probe(&session->http2);

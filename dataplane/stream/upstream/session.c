@@ -17,6 +17,9 @@
 // A retired session looks so often whether only cancelled streams are left.
 #define RETIRED_CHECK_NS (5 * NANOSECONDS_PER_SECOND)
 
+// A further request causes a PING once the server has ignored an earlier one for this long.
+#define PROBE_NS NANOSECONDS_PER_SECOND
+
 static uint64_t now_of(const struct server_session *self)
 {
     return transport_now_ns(self->pool->transport);
@@ -368,10 +371,36 @@ static struct server_session *dial(struct backend_set *set, struct server *serve
     return self;
 }
 
-static bool is_in_doubt(const struct server_session *self)
+// A server that ignores a PING may only be computing, and would then complete no handshake either.
+// So a session that has requests stays in use until another one is ready.
+static bool has_replacement(const struct server_session *self, struct backend_set *set)
 {
-    return http2_session_ignores_ping(&self->http2) ||
-           server_doubts(self->server, self->http2.connection);
+    bool is_dialling = false;
+    for (const struct server_session *it = self->server->sessions; it; it = it->next) {
+        if (it->ready && !it->http2.draining && !http2_session_ignores_ping(&it->http2))
+            return true;
+        is_dialling |= !it->ready;
+    }
+    if (!is_dialling)
+        session_prepare(set, self->server);
+    return false;
+}
+
+static bool is_in_doubt(const struct server_session *self, struct backend_set *set)
+{
+    return server_doubts(self->server, self->http2.connection) ||
+           (http2_session_ignores_ping(&self->http2) &&
+            (is_unused(self) || has_replacement(self, set)));
+}
+
+// A proxy in front of the server may acknowledge what never arrives there.
+static void probe_if_silent(struct server_session *self)
+{
+    if (connection_received_ns(self->http2.connection) > self->silent_since_ns)
+        self->silent_since_ns = now_of(self);
+    else if (self->http2.open_streams > 0 &&
+             now_of(self) - self->silent_since_ns >= server_allow_ns(self->server, PROBE_NS, 1))
+        http2_session_probe(&self->http2);
 }
 
 struct server_session *session_find(struct upstream *upstream, enum session_use use)
@@ -380,7 +409,7 @@ struct server_session *session_find(struct upstream *upstream, enum session_use 
     struct server_session *self = use == SESSION_EXCLUSIVE ? NULL : server->sessions;
     for (struct server_session *next; self; self = next) {
         next = self->next;
-        if (self->ready && !self->http2.draining && is_in_doubt(self)) {
+        if (self->ready && !self->http2.draining && is_in_doubt(self, upstream->dispatch.set)) {
             session_retire(self);
         } else if (self->http2.draining || !has_space(self)) {
             set_idle(self, false);
@@ -388,6 +417,8 @@ struct server_session *session_find(struct upstream *upstream, enum session_use 
         } else if (use == SESSION_SHARED || is_unused(self)) {
             if (self->idle)
                 preconnect_replace(self->pool, server);
+            if (self->ready)
+                probe_if_silent(self);
             self->warmed_ns = 0;
             self->isolated = use == SESSION_ISOLATED;
             return self;

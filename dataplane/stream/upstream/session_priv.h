@@ -14,8 +14,9 @@ struct server_session {
     struct server_session *next, **at;       // in one of the server's two lists
     struct upstream *waiters, **waiters_end; // attempts that wait until it is `ready`
     uint32_t waiter_count;
-    uint64_t requests;  // streams that were opened
-    uint64_t warmed_ns; // when it was opened in advance; 0: a request has used it
+    uint64_t requests;        // streams that were opened
+    uint64_t warmed_ns;       // when it was opened in advance; 0: a request has used it
+    uint64_t silent_since_ns; // of the first request since the server last sent anything
     uint64_t header_timeout_ns, keepalive_ns;
     bool may_fall_back; // ALPN may select HTTP/1.1
     bool started;
