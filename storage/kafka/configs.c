@@ -16,9 +16,12 @@ static bool apply(struct change *change, const struct kafka_config_change *entry
                       entry->operation);
         return false;
     }
-    if (!topic_key_find(entry->name, &key, errbuf) ||
-        !topic_settings_change(settings, key, (enum topic_operation)entry->operation, entry->value,
-                               errbuf)) {
+    bool is_known = topic_key_find(entry->name, &key, errbuf);
+    // As in Kafka. MirrorMaker 2 deletes every setting that its source lists with a default.
+    if (!is_known && entry->operation == TOPIC_DELETE)
+        return true;
+    if (!is_known || !topic_settings_change(settings, key, (enum topic_operation)entry->operation,
+                                            entry->value, errbuf)) {
         change_refuse(change, KAFKA_ERROR_INVALID_CONFIG, "%s", errbuf);
         return false;
     }

@@ -472,14 +472,18 @@ bool topic_settings_check(const struct topic_settings *settings, const struct sp
     if (values[TOPIC_MAX_MESSAGE_BYTES] > limits->batch_size_max)
         snprintf(errbuf, ERRBUF_SIZE,
                  "max.message.bytes=%" PRId64 " exceeds this log's limit of %" PRIu32
-                 " bytes. A batch must fit into one segment and into an eighth of log.memory.",
-                 values[TOPIC_MAX_MESSAGE_BYTES], limits->batch_size_max);
+                 " bytes. Lower or omit it (MirrorMaker 2: config.properties.exclude), or %s.",
+                 values[TOPIC_MAX_MESSAGE_BYTES], limits->batch_size_max,
+                 values[TOPIC_MAX_MESSAGE_BYTES] > limits->segment_size - DEVICE_BLOCK
+                     ? "format a larger log: a batch must fit into one segment"
+                     : "raise log.memory to eight times the batch size");
     else if (topic_settings_has(settings, TOPIC_SEGMENT_BYTES) &&
              values[TOPIC_SEGMENT_BYTES] < limits->segment_size &&
              values[TOPIC_SEGMENT_BYTES] != STREAMS_SEGMENT_BYTES)
         snprintf(errbuf, ERRBUF_SIZE,
                  "segment.bytes=%" PRId64 " is below this log's segment size of %" PRIu32
-                 " bytes. Use segment.ms to close segments earlier.",
+                 " bytes. Omit it (MirrorMaker 2: config.properties.exclude), and use segment.ms "
+                 "to close segments earlier.",
                  values[TOPIC_SEGMENT_BYTES], limits->segment_size);
     else if (values[TOPIC_MIN_COMPACTION_LAG_MS] > values[TOPIC_MAX_COMPACTION_LAG_MS])
         snprintf(errbuf, ERRBUF_SIZE,

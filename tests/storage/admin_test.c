@@ -155,7 +155,7 @@ static void settings_that_cannot_hold_are_refused(void **state)
         {"compression.type=brotli", "lz4 or zstd"},
         {"min.insync.replicas=2", "single broker"},
         {"remote.storage.enable=TRUE", "tiered"},
-        {"max.message.bytes=10000000", "one segment"},
+        {"max.message.bytes=10000000", "config.properties.exclude), or format a larger log"},
         {"min.compaction.lag.ms=2;max.compaction.lag.ms=1", "must not exceed"},
         {"flush.messages=1;durability=none", "power-cut"},
     };
@@ -288,6 +288,15 @@ static void incremental_changes_apply_as_a_whole(void **state)
     assert_text(setting(*state, "t", "cleanup.policy")->value, "compact");
     assert_int_equal(adjust(*state, DELETE, "cleanup.policy"), KAFKA_ERROR_NONE);
     assert_int_equal(setting(*state, "t", "cleanup.policy")->config_source, 5);
+}
+
+static void deleting_an_unknown_setting_does_nothing(void **state)
+{
+    assert_false(adjust(*state, TOPIC_SET, "segment.ms=5;retention.ms=7"));
+    assert_false(adjust(*state, TOPIC_DELETE, "remote.copy.lag.ms;segment.ms;retension.ms"));
+    assert_int_equal(view(*state, "t").segment_ms, 0);
+    assert_int_equal(view(*state, "t").retention_ms, 7);
+    assert_int_equal(adjust(*state, TOPIC_SUBTRACT, "nonsense=2"), KAFKA_ERROR_INVALID_CONFIG);
 }
 
 static void the_broker_describes_itself(void **state)
@@ -599,6 +608,7 @@ int main(void)
         WITH_RIG(replicas_are_accepted_only_on_request),
         WITH_RIG(every_described_value_is_accepted),
         WITH_RIG(incremental_changes_apply_as_a_whole),
+        WITH_RIG(deleting_an_unknown_setting_does_nothing),
         WITH_RIG(the_broker_describes_itself),
         WITH_RIG(a_topic_is_deleted_by_name_or_by_id),
         WITH_RIG(new_partitions_are_checked),
