@@ -156,7 +156,23 @@ static void begin_merge(struct spool *spool)
     merge->count = 0;
     merge->whole_changed = merge->changed = merge->previous.used > 0;
     merge->first_offset = MAX(segment_of(spool, first)->first_offset, merge->previous.next_offset);
+    merge->is_dry_run = !merge->changed && compaction->rewrite.mode != REWRITE_NO_HORIZONS;
+    merge->kept_tombstones = compaction->rewrite.keeps_tombstones;
     merge_begin_segment(compaction, merge->first_offset);
+}
+
+// Returns to the merge's first record, and discards what was copied.
+static void rewind_merge(struct spool *spool)
+{
+    struct compaction *compaction = &spool->compaction;
+    struct merge *merge = &compaction->merge;
+    compaction->offset =
+        MAX(merge->previous.next_offset,
+            from_first(compaction->partition, segment_of(spool, merge->first)->first_offset));
+    merge_release_segments(spool);
+    if (compaction->offset >= merge->end_offset)
+        return end_pass(spool); // the segment's records were deleted meanwhile
+    begin_merge(spool);
 }
 
 // The keys are known up to where learning got: goes over all that is before it.
@@ -471,7 +487,9 @@ static void copy_written(struct device_operation *operation, enum error error)
     extent_release(compaction->merge.output);
     if (error)
         return spool_fail(spool, error);
-    if (compaction->full)
+    if (compaction->full && compaction->merge.is_dry_run)
+        compaction->step = COMPACT_REPLACE;
+    else if (compaction->full)
         flush_copy(spool);
 }
 
@@ -496,7 +514,7 @@ static void write_copy(struct spool *spool)
     merge->output_size = rest;
     compaction->operation.done = copy_written;
     compaction->under_way = true;
-    if (size > 0)
+    if (size > 0 && !merge->is_dry_run)
         device_write(spool->device, &write, false, &compaction->operation);
     else
         copy_written(&compaction->operation, ERROR_NONE);
@@ -511,6 +529,30 @@ static bool is_kept(struct spool *spool)
            first->mark == compaction->merge.first_mark &&
            (compaction->merge.previous.used == 0 ||
             partition_segment(first->partition, 0) != compaction->merge.first);
+}
+
+// A change in the first old segment is enough, unless the last pass had to skip records: the
+// segment may then turn out not to fit.
+static bool is_known_to_change(const struct compaction *compaction)
+{
+    const struct merge *merge = &compaction->merge;
+    return merge_has_effect(compaction) ||
+           (merge->count == 0 && merge->changed && compaction->partition->tried_offset == 0);
+}
+
+// Starts the merge again, unless all of its output is still in memory.
+static void end_dry_run(struct spool *spool)
+{
+    struct compaction *compaction = &spool->compaction;
+    struct merge *merge = &compaction->merge;
+    if (merge->output_from == 0) {
+        merge->is_dry_run = false;
+        return write_copy(spool);
+    }
+    extent_release(merge->output);
+    compaction->rewrite.keeps_tombstones = merge->kept_tombstones;
+    rewind_merge(spool);
+    merge->is_dry_run = false;
 }
 
 static void copied(struct spool_read *read, enum error error)
@@ -549,6 +591,8 @@ static void copied(struct spool_read *read, enum error error)
     while (!compaction->full && compaction->offset >= merge->end_offset)
         end_old(spool);
     spool_read_end(read);
+    if (merge->is_dry_run && is_known_to_change(compaction))
+        return end_dry_run(spool);
     write_copy(spool);
 }
 
@@ -582,13 +626,7 @@ static void repeat_merge(struct spool *spool)
         compaction->rewrite.mode = REWRITE_SMALLEST;
         merge->lacking_count = is_full ? merge->spill_count + 1 : 0;
     }
-    compaction->offset =
-        MAX(merge->previous.next_offset,
-            from_first(compaction->partition, segment_of(spool, merge->first)->first_offset));
-    merge_release_segments(spool);
-    if (compaction->offset >= merge->end_offset)
-        return end_pass(spool); // the segment's records were deleted meanwhile
-    begin_merge(spool);
+    rewind_merge(spool);
 }
 
 static void replace_some(struct spool *spool)
@@ -601,7 +639,7 @@ static void replace_some(struct spool *spool)
         return merge_spill(spool);
     if (merge->count == 0)
         return repeat_merge(spool);
-    if (merge->count > 1 || merge->whole_changed || merge_takes_from_next(compaction)) {
+    if (merge_has_effect(compaction)) {
         if (merge_includes_newest(compaction) && merge->whole.used == 0)
             return postpone_pass(spool); // corruption has taken the last batch
         if (!merge_commit(spool))

@@ -9,6 +9,9 @@
 //
 // A full log cannot close a segment, so it makes whole passes, which include the newest segment.
 //
+// A merge begins as a dry run, which only reads. It starts again and writes once it is known to
+// change something, so a segment that stays as it is causes no write.
+//
 // A batch can grow when it is compressed again. If one old segment then needs several new ones, the
 // merge spills: it sets each full segment aside, and its one journal entry names them all.
 //
@@ -42,6 +45,8 @@ struct merge {
     uint64_t end_offset;         // of the old one that is being copied
     struct segment whole, grown; // the new one: with the whole ones, and with all so far
     bool changed, whole_changed; // something is left out
+    bool is_dry_run;             // nothing is written
+    bool kept_tombstones;        // `rewrite.keeps_tombstones` when the merge began
     bool overflows;              // the next batch did not fit
     struct segment previous; // the last new one, with the first records of this merge; or all zero
     struct index index;

@@ -83,6 +83,12 @@ bool merge_takes_from_next(const struct compaction *compaction)
            merge->grown.used > merge->whole.used;
 }
 
+bool merge_has_effect(const struct compaction *compaction)
+{
+    const struct merge *merge = &compaction->merge;
+    return merge->count > 1 || merge->whole_changed || merge_takes_from_next(compaction);
+}
+
 // Returns an ENTRY_MERGED where that is enough.
 static struct entry_packed describe_merge(const struct spool *spool)
 {
@@ -121,6 +127,7 @@ bool merge_commit(struct spool *spool)
     struct partition *partition = compaction->partition;
     const struct entry_packed entry = describe_merge(spool);
     uint64_t before = partition->size;
+    CHECK(!merge->is_dry_run);
     uint32_t spills_size = merge->spill_count * (uint32_t)sizeof(struct spill);
     if (!journal_fits(spool, sizeof(entry) + spills_size) ||
         partition_make_room(partition, merge->spill_count))

@@ -21,5 +21,8 @@ bool merge_is_clean(const struct compaction *compaction);
 // Returns true if the new segment is to keep the records that follow its whole old segments.
 bool merge_takes_from_next(const struct compaction *compaction);
 
+// Returns true if the whole old segments so far are worth replacing.
+bool merge_has_effect(const struct compaction *compaction);
+
 // Replaces the old segments. Returns false, without a change, if the journal or the heap is full.
 bool merge_commit(struct spool *spool);

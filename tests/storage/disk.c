@@ -164,6 +164,7 @@ static void end(struct disk *disk, const struct disk_operation *one)
     if (one->act == DISK_WRITE) {
         CHECK(memcmp(one->copy, one->memory, one->size) == 0);
         memcpy(disk->blocks + one->offset, one->copy, one->size);
+        disk->written_bytes += one->size;
         if (one->forced)
             pass_cache(disk, one);
         else

@@ -45,7 +45,7 @@ struct disk {
     struct disk_write *cache; // owned
     uint64_t cache_count, cache_room, cache_gone;
     uint64_t left; // operations until the power is cut
-    uint64_t reads, read_bytes;
+    uint64_t reads, read_bytes, written_bytes;
     bool cut;
     bool stopped;    // whose device it was is: writes get to the disk, and nobody hears of it
     uint64_t errors; // one operation of so many fails; 0: none does

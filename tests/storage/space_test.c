@@ -144,6 +144,37 @@ static void the_minimum_lag_holds_in_the_newest_segment_of_a_full_log(void **sta
     small_log_close(&log);
 }
 
+// Returns the bytes that a new value of one key and the following pass write in a full log.
+static uint64_t update(struct small_log *log, uint32_t key, uint64_t now_ms)
+{
+    small_log_fill_up(log);
+    uint64_t before = log->disk->written_bytes, compacted_bytes = log->spool->figures.compacted;
+    assert_false(try_append(log, small_log_partition(log), key, 1));
+    compact_at(log, now_ms);
+    assert_true(log->spool->figures.compacted > compacted_bytes);
+    return log->disk->written_bytes - before;
+}
+
+static void a_full_log_writes_only_the_segments_that_change(void **state)
+{
+    const uint32_t keys = 100;
+    struct small_log log;
+    small_log_open(&log, DISK_SIZE, &compacted);
+    for (uint32_t key = 0; key < keys; key++)
+        assert_false(append(&log, small_log_partition(&log), key));
+    assert_false(small_log_put_topic(&log, "other", 1, small_log_forever));
+    update(&log, keys - 1, 10000); // this pass also packs the partition
+    assert_true(small_log_partition(&log)->segment_count > 10);
+    for (uint64_t now_ms = 20000; now_ms < 50000; now_ms += 10000)
+        assert_in_range(update(&log, keys - 1, now_ms), 1, 2 * SMALL_LOG_SEGMENT);
+    uint64_t size = small_log_partition(&log)->size;
+    update(&log, 7, 50000); // the last record of the oldest segment
+    assert_in_range(size - small_log_partition(&log)->size, VALUE_SIZE - 100, VALUE_SIZE + 100);
+    small_log_restart(&log, true);
+    assert_int_equal(small_log_verify(&log)->rot_count, 0);
+    small_log_close(&log);
+}
+
 static void a_pass_waits_for_a_batch_that_is_not_durable_yet(void **state)
 {
     struct small_log log;
@@ -449,6 +480,7 @@ int main(void)
         cmocka_unit_test(the_minimum_lag_holds_in_the_newest_segment_of_a_full_log),
         cmocka_unit_test(a_transaction_deletes_in_each_partition_of_a_full_log),
         cmocka_unit_test(a_pass_waits_for_a_batch_that_is_not_durable_yet),
+        cmocka_unit_test(a_full_log_writes_only_the_segments_that_change),
         cmocka_unit_test(updates_never_fill_the_log),
         cmocka_unit_test(a_shortage_starts_compaction_below_the_ratio),
         cmocka_unit_test(offsets_are_committed_to_a_full_log),
