@@ -330,6 +330,13 @@ groups:
         annotations:
           summary: "The log of {{ $labels.instance }} has corrupt data."
           description: Check the disk. The data plane logs the affected partitions.
+      - alert: WeirForwardedTopicLosesRecords
+        expr: weir_log_forward_lossy_topics > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The target of {{ $labels.forwarder }} on {{ $labels.instance }} may lose records: {{ $labels.setting }}."
+          description: Run `weirctl show forwarding`, and change the topics in the target.
   - name: weir-cluster
     rules:
       - alert: WeirClusterNoLeader

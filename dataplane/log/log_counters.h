@@ -5,9 +5,12 @@
 #include "base/config/features/transfer/model.h"
 #include "base/stats/stats.h"
 #include "dataplane/log/clients.h"
+#include "storage/transfer/transfer.h"
 
 #define LOG_LAG_SERIES 1024
 #define LOG_APIS       (KAFKA_LIST_TRANSACTIONS + 1)
+
+#define LOG_FORWARD_SETTINGS (CONFIG_FORWARDERS_MAX * TARGET_SETTINGS)
 
 enum log_cut {
     LOG_CUT_NO_REQUEST,
@@ -106,6 +109,9 @@ enum log_cut {
       "Records left out because the target refused them (`on-refused: skip`).")                    \
     X(LOG_FORWARD_LOST, true, "weir_log_forward_lost_records_total", STATS_COUNTER,                \
       CONFIG_FORWARDERS_MAX, "Records that were deleted before they were forwarded.")              \
+    X(LOG_FORWARD_DIFFERENCES, false, "weir_log_forward_lossy_topics", STATS_GAUGE,                \
+      LOG_FORWARD_SETTINGS,                                                                        \
+      "Forwarded topics that lose records in the target because of this setting.")                 \
     X(LOG_DELAY_PENDING, false, "weir_log_delay_pending_records", STATS_GAUGE, 1,                  \
       "Records of delay topics that are not delivered yet.")                                       \
     X(LOG_DELAY_FAILING, true, "weir_log_delay_failing", STATS_GAUGE, 1,                           \

@@ -43,6 +43,12 @@ void log_transfer_label(struct stats *stats, const struct config *config)
             snprintf(label, sizeof(label), "forwarder=\"%s\"", config->log.forwarders[i].name);
         for (size_t family = LOG_FORWARD_LAG; family <= LOG_FORWARD_LOST; family++)
             stats_set_label(stats, family, i, label);
+        for (uint32_t k = 0; k < TARGET_SETTINGS; k++) {
+            if (i < config->log.forwarder_count)
+                snprintf(label, sizeof(label), "forwarder=\"%s\",setting=\"%s\"",
+                         config->log.forwarders[i].name, target_setting_names[k]);
+            stats_set_label(stats, LOG_FORWARD_DIFFERENCES, i * TARGET_SETTINGS + k, label);
+        }
     }
 }
 
@@ -60,11 +66,22 @@ static void publish(struct stats *stats, enum log_counter family, uint32_t insta
     stats_set(&row->lost, counts->lost);
 }
 
+static void count_difference(void *context, const struct transfer_difference *difference)
+{
+    ((uint64_t *)context)[difference->setting]++;
+}
+
 void log_transfer_publish(struct stats *stats, const struct transfer *transfer)
 {
     struct transfer_status status;
-    for (uint32_t i = 0; transfer_forwarder_status(transfer, i, &status); i++)
+    for (uint32_t i = 0; transfer_forwarder_status(transfer, i, &status); i++) {
+        uint64_t counts[TARGET_SETTINGS] = {0};
         publish(stats, LOG_FORWARD_LAG, i, &status.counts);
+        transfer_forwarder_differences(transfer, i, count_difference, counts);
+        for (uint32_t k = 0; k < TARGET_SETTINGS; k++)
+            stats_set(stats_slot(stats, LOG_FORWARD_DIFFERENCES, 0, i * TARGET_SETTINGS + k),
+                      counts[k]);
+    }
     if (!transfer_delay_status(transfer, &status))
         return;
     publish(stats, LOG_DELAY_PENDING, 0, &status.counts);

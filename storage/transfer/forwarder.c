@@ -27,7 +27,9 @@
 #define STALLED_MS      10000u // without an acknowledgement, which is then reported
 
 struct forward_lane {
-    struct lane lane; // first
+    struct lane lane;        // first
+    struct target *target;   // NULL until find_target()
+    uint64_t waits_since_ms; // for its topic in the target; 0: it does not
     uint64_t producer;
     uint64_t submitted_ms;
     uint64_t suspect_until_ms;
@@ -69,8 +71,57 @@ static void stop_sender(struct forwarder *forwarder)
 // and its metadata requests would create the topic in the target again after a deletion there.
 static void drop(struct lane *lane)
 {
-    if (((struct forward_lane *)lane)->submitted_ms > 0)
-        stop_sender((struct forwarder *)lane->consumer);
+    struct forwarder *forwarder = (struct forwarder *)lane->consumer;
+    struct forward_lane *own = (struct forward_lane *)lane;
+    if (own->submitted_ms > 0)
+        stop_sender(forwarder);
+    if (own->target)
+        targets_release(&forwarder->targets, own->target);
+    own->target = NULL;
+}
+
+// Returns NULL without memory.
+static struct target *find_target(struct lane *lane)
+{
+    struct forwarder *forwarder = (struct forwarder *)lane->consumer;
+    struct forward_lane *own = (struct forward_lane *)lane;
+    if (!own->target)
+        own->target = targets_acquire(&forwarder->targets, lane->position->key.topic_id);
+    return own->target;
+}
+
+static void submit_check(struct forwarder *forwarder, uint64_t now_ms)
+{
+    if (forwarder->sender && !forwarder->stopping)
+        targets_submit(&forwarder->targets, sender_admin(forwarder->sender),
+                       forwarder->consumer.positions->spool, forwarder->config, now_ms);
+}
+
+// Returns true if the lane's records have to wait for their topic in the target.
+static bool awaits_target(struct lane *lane, uint64_t now_ms)
+{
+    struct forward_lane *own = (struct forward_lane *)lane;
+    struct target *target = find_target(lane);
+    if (target)
+        target->has_records = true;
+    if (target && target->is_ready) {
+        own->waits_since_ms = 0;
+        return false;
+    }
+    if (own->waits_since_ms == 0)
+        own->waits_since_ms = now_ms;
+    submit_check((struct forwarder *)lane->consumer, now_ms);
+    return true;
+}
+
+static void collect_check(struct forwarder *forwarder, uint64_t now_ms)
+{
+    if (!forwarder->targets.is_checking)
+        return;
+    if (targets_collect(&forwarder->targets, sender_admin(forwarder->sender), forwarder->config,
+                        now_ms))
+        consumer_wake(&forwarder->consumer);
+    submit_check(forwarder, now_ms);
 }
 
 static enum producer_kind choose_producer(const struct forward_lane *own, uint64_t now_ms)
@@ -84,6 +135,8 @@ static void take(struct lane *lane, const struct spool_read *read, uint64_t now_
 {
     struct forwarder *forwarder = (struct forwarder *)lane->consumer;
     struct forward_lane *own = (struct forward_lane *)lane;
+    if (awaits_target(lane, now_ms))
+        return lane_release(lane, lane->position->offset, now_ms + POSTPONED_MS, now_ms);
     size_t size = 0;
     for (uint32_t i = 0; i < read->count; i++)
         size += read->pieces[i].size;
@@ -103,10 +156,7 @@ static void take(struct lane *lane, const struct spool_read *read, uint64_t now_
                         .kind = choose_producer(own, now_ms),
                         .producer = own->producer,
                         .offset = lane->position->offset};
-    const char *prefix = forwarder->config->topic_prefix;
-    struct span name = spool_topic_view(lane->topic).name;
-    snprintf(job->topic, sizeof(job->topic), "%s%.*s", prefix ? prefix : "", (int)name.size,
-             (const char *)name.data);
+    target_name(forwarder->config, spool_topic_view(lane->topic).name, job->topic);
     for (uint32_t i = 0; i < read->count; i++) {
         memcpy(job->batches + job->size, read->pieces[i].data, read->pieces[i].size);
         job->size += read->pieces[i].size;
@@ -205,9 +255,10 @@ void forwarder_join(struct forwarder *forwarder, uint64_t until_ns, uint64_t now
     while (!sender_has_finished(forwarder->sender) && clock_monotonic_ns() < until_ns)
         nanosleep(&(struct timespec){.tv_nsec = NANOSECONDS_PER_MILLISECOND}, NULL);
     collect_jobs(forwarder, now_ms);
+    collect_check(forwarder, now_ms);
     sender_destroy(forwarder->sender);
     forwarder->sender = NULL;
-    forwarder->stopping = false;
+    forwarder->stopping = forwarder->targets.is_checking = false;
     forwarder->sender_errors = 0;
     forwarder->sender_error[0] = '\0';
 }
@@ -229,6 +280,7 @@ uint64_t forwarder_turn(struct forwarder *forwarder, uint64_t now_ms)
         start_sender(forwarder);
     if (forwarder->sender)
         collect_jobs(forwarder, now_ms);
+    collect_check(forwarder, now_ms);
     return consumer_turn(&forwarder->consumer, now_ms);
 }
 
@@ -242,7 +294,13 @@ static void find_error(const struct forwarder *forwarder, uint64_t now_ms, char 
             continue;
         if (lane->state == LANE_TAKEN && now_ms > own->submitted_ms + waited_ms)
             waited_ms = now_ms - own->submitted_ms;
+        bool waits = own->waits_since_ms > 0 && lane_lag(lane) > 0;
+        if (waits && now_ms > own->waits_since_ms + waited_ms)
+            waited_ms = now_ms - own->waits_since_ms;
         struct span name = spool_topic_view(lane->topic).name;
+        if (waits && own->target && own->target->error[0] && !error[0])
+            snprintf(error, ERRBUF_SIZE, "topic %.*s is not ready in the target: %s",
+                     (int)name.size, (const char *)name.data, own->target->error);
         if (own->error[0] && !error[0])
             snprintf(error, ERRBUF_SIZE, "topic %.*s, partition %u: %s", (int)name.size,
                      (const char *)name.data, lane->position->key.partition, own->error);
@@ -295,6 +353,10 @@ void forwarder_refresh(struct forwarder *forwarder, uint64_t now_ms)
         explain_login_error(forwarder);
         recall_deleted(forwarder, now_ms);
     }
+    for (struct lane *lane = forwarder->consumer.lanes; lane; lane = lane->next)
+        if (!lane->dropped)
+            find_target(lane); // a topic without new records is compared, too
+    submit_check(forwarder, now_ms);
     forwarder->counts.lag = consumer_lag(&forwarder->consumer);
     forwarder->error[0] = '\0';
     find_error(forwarder, now_ms, forwarder->error);
@@ -308,9 +370,18 @@ void forwarder_refresh(struct forwarder *forwarder, uint64_t now_ms)
     forwarder->counts.failing = failing;
 }
 
+static const char *prefix_of(const struct config_forwarder *config)
+{
+    return config->topic_prefix ? config->topic_prefix : "";
+}
+
 void forwarder_configure(struct forwarder *forwarder, const struct config_forwarder *config,
                          const struct sender_settings *settings)
 {
+    if (!config || !forwarder->config || settings->digest != forwarder->digest ||
+        strcmp(prefix_of(config), prefix_of(forwarder->config)) != 0)
+        targets_reset(&forwarder->targets);
+    targets_recheck(&forwarder->targets);
     forwarder->config = config;
     forwarder->settings = settings;
     forwarder->consumer.holds = config && config->hold_retention == CONFIG_ON;
@@ -348,5 +419,6 @@ void forwarder_destroy(struct forwarder *forwarder)
     forwarder_configure(forwarder, NULL, NULL);
     forwarder_join(forwarder, 0, 0);
     consumer_fini(&forwarder->consumer);
+    targets_fini(&forwarder->targets);
     free(forwarder);
 }

@@ -15,6 +15,7 @@ struct forwarder {
     uint64_t digest;        // of the sender's settings
     bool stopping;          // the sender was told to stop
     uint64_t sender_errors; // already counted
+    struct targets targets;
     struct transfer_counts counts;
     error_buffer sender_error;
     error_buffer error; // empty: none

@@ -71,6 +71,7 @@ struct sender {
     rd_kafka_conf_t *conf;
     void (*wake)(void *context);
     void *context;
+    struct target_admin *admin; // owned
     int event_fd;
     struct mailbox *submitted;
     _Atomic size_t backlog;      // the sum of backlog_of() in `submitted`
@@ -124,8 +125,9 @@ static void end_job(struct sender *sender, struct job *job)
     sender->must_wake = true;
 }
 
-static void wake_log(struct sender *sender)
+static void wake_log(void *context)
 {
+    struct sender *sender = context;
     pthread_mutex_lock(&sender->lock);
     if (!sender->is_abandoned)
         sender->wake(sender->context);
@@ -419,6 +421,7 @@ static void free_sender(struct sender *sender)
         free(job);
     if (sender->event_fd >= 0)
         close(sender->event_fd);
+    target_admin_destroy(sender->admin);
     mailbox_destroy(sender->submitted);
     unpack_fini(&sender->unpacker);
     rd_kafka_conf_destroy(sender->conf);
@@ -454,6 +457,7 @@ static void *run(void *argument)
     }
     for (uint32_t i = 0; i < PRODUCER_KINDS; i++)
         close_producer(sender, &sender->producers[i], STOP_FLUSH_MS);
+    target_admin_join(sender->admin);
     pthread_mutex_lock(&sender->lock);
     atomic_store(&sender->finished, true);
     bool is_abandoned = sender->is_abandoned;
@@ -485,12 +489,22 @@ enum error sender_create(const char *name, const struct sender_settings *setting
                                            choose_partition);
     if (made->event_fd < 0 ||
         mailbox_create(BACKLOG_JOBS, sizeof(struct job *), &made->submitted) ||
+        !(made->admin = target_admin_create(made->conf, wake_log, made)) ||
         !thread_start(&made->thread, run, made)) {
+        if (made->admin) {
+            target_admin_stop(made->admin);
+            target_admin_join(made->admin);
+        }
         free_sender(made);
         return ERROR_SYSTEM;
     }
     *sender = made;
     return ERROR_NONE;
+}
+
+struct target_admin *sender_admin(const struct sender *sender)
+{
+    return sender->admin;
 }
 
 bool sender_has_room(const struct sender *sender)
@@ -526,6 +540,7 @@ uint64_t sender_errors(struct sender *sender, char *error)
 
 void sender_stop(struct sender *sender)
 {
+    target_admin_stop(sender->admin);
     atomic_store(&sender->stop, true);
     eventfd_write(sender->event_fd, 1);
 }

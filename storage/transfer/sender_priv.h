@@ -4,7 +4,7 @@
 
 #include <librdkafka/rdkafka.h>
 
-#include "storage/transfer/transfer.h"
+#include "storage/transfer/target_priv.h"
 
 // sender_settings.c
 
@@ -56,10 +56,10 @@ enum producer_kind {
 // A part of one partition. The sender owns a job from sender_submit() until sender_collect().
 struct job {
     struct lane *lane;
-    char topic[2 * CONFIG_TOPIC_NAME_MAX + 1]; // in the target
-    uint32_t partition;                        // in the source
-    uint32_t window;                           // bytes to send at most, but one record at least
-    uint32_t share;                            // bytes: the partition's part of SENDER_RESERVE
+    char topic[TARGET_NAME_SIZE]; // in the target
+    uint32_t partition;           // in the source
+    uint32_t window;              // bytes to send at most, but one record at least
+    uint32_t share;               // bytes: the partition's part of SENDER_RESERVE
     enum producer_kind kind;
     uint64_t producer;   // in and out: identifies the producer that last succeeded for the lane
     uint64_t offset;     // in and out: the first record that is not acknowledged
@@ -84,6 +84,9 @@ struct sender;
 // The sender calls `wake` when it has a job to collect, has room again, or has finished.
 enum error sender_create(const char *name, const struct sender_settings *settings,
                          void (*wake)(void *context), void *context, struct sender **sender);
+
+// Returns the thread for the target's topics, which stops and ends with the sender.
+struct target_admin *sender_admin(const struct sender *sender);
 
 // Returns true if a job may be submitted. Jobs that wait for the target do not count.
 bool sender_has_room(const struct sender *sender);

@@ -343,6 +343,15 @@ void transfer_forwarder_partitions(const struct transfer *transfer, uint32_t ind
     }
 }
 
+void transfer_forwarder_differences(const struct transfer *transfer, uint32_t index,
+                                    transfer_difference_visit *visit, void *context)
+{
+    const struct forwarder *forwarder = forwarder_at(transfer, index);
+    for (const struct target *target = forwarder ? forwarder->targets.first : NULL; target;
+         target = target->next)
+        target_visit_differences(target, visit, context);
+}
+
 bool transfer_delay_status(const struct transfer *transfer, struct transfer_status *status)
 {
     const struct delay *delay = &transfer->delay;

@@ -101,6 +101,33 @@ void transfer_forwarder_partitions(const struct transfer *transfer, uint32_t ind
                                    void (*visit)(void *context, const struct transfer_partition *),
                                    void *context);
 
+// The settings of a forwarded topic that can make its target lose records.
+enum target_setting {
+    TARGET_PARTITIONS,
+    TARGET_POLICY,
+    TARGET_RETENTION_MS,
+    TARGET_RETENTION_BYTES,
+    TARGET_TOMBSTONE_MS,
+    TARGET_COMPACTION_LAG_MS,
+    TARGET_BATCH_BYTES,
+    TARGET_UNKNOWN, // the target does not report the settings
+    TARGET_SETTINGS,
+};
+
+extern const char *const target_setting_names[TARGET_SETTINGS];
+
+struct transfer_difference {
+    const char *topic; // in the target
+    enum target_setting setting;
+    const char *source, *target; // the values; for TARGET_UNKNOWN, NULL and the error
+};
+
+typedef void transfer_difference_visit(void *context, const struct transfer_difference *difference);
+
+// Calls `visit` for each difference that loses data in the target of the forwarder at this index.
+void transfer_forwarder_differences(const struct transfer *transfer, uint32_t index,
+                                    transfer_difference_visit *visit, void *context);
+
 // Returns the target of a delay topic, or NULL for any other topic.
 const char *transfer_delay_target(const struct transfer *transfer, struct span topic);
 

@@ -94,7 +94,7 @@ unit_tests = [
     'shared': ['batch', 'batch_builder', 'batch_walk', 'compression', 'record']},
   {'dir': 'storage/transfer', 'prefix': 'transfer_', 'timeout': 240,
     'deps': [transfer_dep, small_log_dep], 'rigs': ['storage/transfer/rig.c'],
-    'shared': ['delay', 'forwarder']},
+    'shared': ['delay', 'forwarder', 'target_settings']},
 
   {'dir': 'base/balance', 'deps': [balancers_dep], 'timeout': 120,
     'shared': ['costs', 'failover', 'least_connections', 'maglev', 'ring', 'round_robin',

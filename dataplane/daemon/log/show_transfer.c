@@ -2,7 +2,7 @@
 #include "dataplane/daemon/daemon.h"
 #include "storage/transfer/transfer.h"
 
-#define BEHIND_MAX 1000u // partitions that are listed for one forwarder
+#define BEHIND_MAX 1000u // partitions, and differences, that are listed for one forwarder
 
 struct listing {
     const struct log_worker *log;
@@ -40,6 +40,15 @@ static void add_partition(void *context, const struct transfer_partition *partit
                   partition->error ? ipc_text(partition->error) : NULL));
 }
 
+static void add_difference(void *context, const struct transfer_difference *difference)
+{
+    if (json_array_size(context) < BEHIND_MAX)
+        json_array_append_new(
+            context, json_pack("{s:o, s:s, s:s?, s:o}", "topic", ipc_text(difference->topic),
+                               "setting", target_setting_names[difference->setting], "source",
+                               difference->source, "target", ipc_text(difference->target)));
+}
+
 // Runs on the log's thread.
 static void list_forwarders(void *context, const struct spool *spool)
 {
@@ -50,8 +59,11 @@ static void list_forwarders(void *context, const struct spool *spool)
     for (uint32_t i = 0; transfer_forwarder_status(transfer, i, &status); i++) {
         struct partitions partitions = {.behind = json_array()};
         transfer_forwarder_partitions(transfer, i, add_partition, &partitions);
-        json_t *item = json_pack("{s:s, s:I, s:o}", "name", status.name, "partition_count",
-                                 partitions.count, "behind", partitions.behind);
+        json_t *differences = json_array();
+        transfer_forwarder_differences(transfer, i, add_difference, differences);
+        json_t *item =
+            json_pack("{s:s, s:I, s:o, s:o}", "name", status.name, "partition_count",
+                      partitions.count, "behind", partitions.behind, "differences", differences);
         status.counts.lag = (uint64_t)partitions.lag; // the status may be 100 ms old
         set_status(item, &status);
         json_array_append_new(items, item);

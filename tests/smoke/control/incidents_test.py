@@ -277,6 +277,17 @@ class Incidents(harness.LabTest):
         os.rename(scene.lab.path("disk"), scene.lab.path("gone"))
         harness.upgrade(scene.test, scene.plane)
 
+    @incident("WeirForwardedTopicLosesRecords", r"central +copy.t +retention.ms +7200000 +3600000")
+    def test_a_target_keeps_a_forwarded_topic_for_less_time(scene):
+        target = Plane(scene.here, harness.BUILD, broker.configuration(
+            scene.lab.path("target.log"), address=f"{HOST}:9093", size="32MiB"), name="target")
+        scene.test.addCleanup(harness.assert_clean_end, target.start(resolved=False))
+        target.ctl("topic", "create", "copy.t", "--retention", "1h")
+        scene.start(log=broker.configuration(scene.lab.path("source.log"), size="32MiB", forward=[{
+            "name": "central", "brokers": [f"{HOST}:9093"], "topics": ["t"],
+            "topic-prefix": "copy."}])["log"])
+        scene.ctl("topic", "create", "t", "--retention", "2h")
+
     @incident("WeirDataPlaneDown", "data plane is not running")
     def test_the_data_plane_is_gone(scene):
         scene.start()

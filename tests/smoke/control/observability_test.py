@@ -79,7 +79,8 @@ class Observability(harness.LabTest):
                         "rate-limits": ["narrow"]},
                        {"name": "cached", "backend": "app", "cache": "on"}],
             "backends": [backend("app", ORIGIN, health={"check": "tcp"})],
-            "log": {"path": path("log"), "size": "64MiB", "memory": "32MiB", "address": BROKER},
+            "log": {"path": path("log"), "size": "64MiB", "memory": "32MiB", "address": BROKER,
+                    "forward": [{"name": "idle", "brokers": [f"{HOST}:9093"], "topics": ["none"]}]},
         }
 
     def start_prometheus(self, node):

@@ -20,6 +20,13 @@ from kafka.admin import KafkaAdminClient, NewTopic
 KafkaAdminClient(bootstrap_servers="{TARGET}").create_topics(
     [NewTopic("orders", 1, 1, topic_configs={{"max.message.bytes": sys.argv[1]}})])
 """
+DESCRIBE = f"""
+import json, sys
+from kafka.admin import ConfigResource, KafkaAdminClient
+response, = KafkaAdminClient(bootstrap_servers="{TARGET}").describe_configs(
+    [ConfigResource("topic", sys.argv[1])])
+print(json.dumps({{entry[0]: entry[1] for entry in response.resources[0][4] if entry[3] == 1}}))
+"""
 
 
 def lines(first, end):
@@ -82,15 +89,71 @@ class Forwarding(TransferTest):
         self.assertEqual(len(first_copies), 41000)
         self.assertNotIn("private", target.ctl("topic", "list").stdout)
 
-    def test_a_missing_topic_and_a_record_that_is_too_large(self):
-        self.new_target(**{"create-topics": 0}).start(resolved=False)
+    def settings(self, topic):
+        """Returns the settings that a topic of the target has of its own."""
+        return json.loads(self.here.run("/usr/bin/python3", "-c", DESCRIBE, topic).stdout)
+
+    def differences(self, source):
+        return {tuple(each.values()) for each in self.status(source)["differences"]}
+
+    def test_a_new_topic_keeps_at_least_as_much_as_its_source(self):
+        target = self.new_target(retention="1d", **{"retention-bytes": "1GiB"})
+        source = self.start_broker(size="64MiB", forward=forwarder())
+        for topic, options in {"table": ["--compacted", "--partitions", "3"],
+                               "brief": ["--retention", "1h", "--retention-bytes", "1MiB"],
+                               "long": ["--retention", "2d"]}.items():
+            source.ctl("topic", "create", f"orders-{topic}", *options)
+            self.produce(f"orders-{topic}", "1\n", "-k", "key")
+        source.ctl("topic", "create", "orders-empty")
+        target.start(resolved=False)
+        wait_until(lambda: self.status(source)["records"] == 3, 40, "all records")
+        self.assertEqual(self.settings("orders-table"), {"cleanup.policy": "compact"})
+        self.assertRegex(target.ctl("topic", "list").stdout, r"orders-table +3 ")
+        self.assertEqual(self.settings("orders-brief"), {"cleanup.policy": "delete"})
+        self.assertEqual(self.settings("orders-long"), {
+            "cleanup.policy": "delete", "retention.ms": "172800000", "retention.bytes": "-1"})
+        self.assertNotIn("orders-empty", target.ctl("topic", "list").stdout)
+        self.assertEqual(self.differences(source), set())
+
+    def test_an_existing_topic_stays_as_it_is_and_its_losses_are_named(self):
+        target = self.new_target().start(resolved=False)
+        target.ctl("topic", "create", "orders", "--retention", "1h")
+        source = self.start_broker(size="64MiB", forward=forwarder())
+        source.ctl("topic", "create", "orders", "--retention", "2h")
+        self.produce("orders", "1\n")
+        wait_until(lambda: self.status(source)["records"] == 1, 40, "the record")
+        self.assertEqual(self.differences(source),
+                         {("orders", "retention.ms", "7200000", "3600000")})
+        self.assertEqual(self.settings("orders"), {"retention.ms": "3600000"})
+        target.ctl("topic", "alter", "orders", "--retention", "3h")
+        source.reload()
+        wait_until(lambda: not self.differences(source), 30, "the end of the difference")
+
+    def test_without_the_right_to_create_it_a_topic_is_awaited_and_compared(self):
+        target = self.new_target()
+        verifiers = json.loads(subprocess.check_output(
+            [target.weirctl, "log", "password", "--json"], input=b"right\n", timeout=60))
+        target.write(configuration(self.lab.path("writer.log"), address=TARGET, size="64MiB", users=[
+            {"name": "edge", **verifiers, "topics": {"write": ["orders"]}}]))
+        target.start(resolved=False)
+        source = self.start_broker(size="64MiB", forward=forwarder(
+            sasl={"user": "edge", "password-file": self.file("writer", b"right\n")}))
+        source.ctl("topic", "create", "orders", "--compacted")
+        self.produce("orders", "1\n", "-k", "key")
+        self.wait_for_error(source, "(target topic orders)")
+        self.assertIn("cannot create a topic", source.process.said())
+        target.ctl("topic", "create", "orders")
+        wait_until(lambda: self.status(source)["records"] == 1 and self.differences(source) ==
+                   {("orders", "cleanup.policy", "compact", "delete")}, 90, "the difference")
+
+    def test_a_record_that_is_too_large(self):
+        self.new_target().start(resolved=False)
+        self.here.run("/usr/bin/python3", "-c", CREATE_ORDERS, "1500000")
         source = self.start_broker(size="64MiB")
         self.produce("orders", "1\n2\n" + "x" * 1200000 + "\n3\n" + os.urandom(900000).hex() +
                      "\n4\n", "-X", "message.max.bytes=2000000", "-X", "batch.size=100")
         path = self.lab.path(f"{self.id()}.log")
         source.reload(configuration(path, size="64MiB", forward=forwarder(compression="none")))
-        self.wait_for_error(source, "Unknown topic")
-        self.here.run("/usr/bin/python3", "-c", CREATE_ORDERS, "1500000")
         self.wait_for_error(source, "offset 4 is refused")
         self.assertEqual(self.forwarded("orders", "%S "), "1 1 1200000 1 ")
         source.reload(configuration(path, size="64MiB", forward=forwarder(
@@ -126,6 +189,7 @@ class Forwarding(TransferTest):
             forward=forwarder(compression="none", **{"on-refused": "skip"})))
         self.drain(source)
         self.assertEqual(self.status(source)["skipped"], 1)
+        self.assertEqual([each[1] for each in self.differences(source)], ["max.message.bytes"])
         self.assertEqual({(value[0], len(value)) for value in self.forwarded("orders").split()},
                          {(partition, 30000) for partition in "0123"})
 

@@ -33,13 +33,28 @@ static enum error view_forwarding(const json_t *result, bool all, FILE *out, FIL
                 {"PROBLEM", "error", VIEW_TEXT, NULL},
             },
     };
+    static const struct view differences = {
+        .rows = "forwarders",
+        .nested = "differences",
+        .columns =
+            {
+                {"FORWARDER", "^name", VIEW_TEXT, NULL},
+                {"TARGET-TOPIC", "topic", VIEW_TEXT, NULL},
+                {"LOSES-RECORDS-BY", "setting", VIEW_TEXT, NULL},
+                {"SOURCE", "source", VIEW_TEXT, NULL},
+                {"TARGET", "target", VIEW_TEXT, NULL},
+            },
+    };
+    const struct view *details[] = {&partitions, &differences};
     enum error error = view_print(&forwarders, result, all, out, notes);
-    size_t behind = 0;
-    JSON_FOR_EACH (forwarder, json_object_get(result, "forwarders"))
-        behind += json_array_size(json_object_get(forwarder, "behind"));
-    if (error || behind == 0)
-        return error;
-    return view_print_below(&partitions, result, all, out, notes);
+    for (size_t i = 0; i < COUNT_OF(details) && !error; i++) {
+        size_t count = 0;
+        JSON_FOR_EACH (forwarder, json_object_get(result, "forwarders"))
+            count += json_array_size(json_object_get(forwarder, details[i]->nested));
+        if (count > 0)
+            error = view_print_below(details[i], result, all, out, notes);
+    }
+    return error;
 }
 
 static enum error view_delays(const json_t *result, bool all, FILE *out, FILE *notes)
