@@ -317,7 +317,9 @@ static struct kafka_offset_fetch_response_partition tell_offset(const struct gro
         kafka_offset_fetch_response_partition_default;
     told.index = index;
     told.committed_offset = offset ? offset->offset : -1;
-    told.committed_leader_epoch = offset ? offset->leader_epoch : -1;
+    // Any epoch but 0 was copied from another cluster. The Java consumer would take it for the
+    // partition's newest, and ignore all metadata until a leader has it (KIP-320).
+    told.committed_leader_epoch = offset && offset->leader_epoch == 0 ? 0 : -1;
     told.metadata = offset && offset->metadata.data ? offset->metadata : span_of("", 0);
     return told;
 }

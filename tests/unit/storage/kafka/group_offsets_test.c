@@ -112,7 +112,8 @@ static const char *fetch_all(int16_t version)
     return lab_ask(&lab, KAFKA_OFFSET_FETCH, version, &request);
 }
 
-// In order, whatever the order of the commits.
+// In order, whatever the order of the commits. Each offset was committed with its partition's
+// number as the leader epoch, and only epoch 0 exists.
 static void check_all(const char *answer)
 {
     static const int32_t partitions[] = {0, 1, 2, 3, 5, 7, 9};
@@ -122,8 +123,8 @@ static void check_all(const char *answer)
         char expected[128];
         snprintf(
             expected, sizeof(expected),
-            "[index=%d committed_offset=%d committed_leader_epoch=3 metadata=note error_code=0]",
-            partitions[i], 100 + partitions[i]);
+            "[index=%d committed_offset=%d committed_leader_epoch=%d metadata=note error_code=0]",
+            partitions[i], 100 + partitions[i], partitions[i] == 0 ? 0 : -1);
         at = strchr(at + 1, '[');
         at = i > 0 ? at : strchr(at + 1, '[');
         assert_non_null(at);
