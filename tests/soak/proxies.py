@@ -128,9 +128,9 @@ class Weir:
     def finish(self):
         """All clients have left. The last of them may have done so unnoticed, until a timeout."""
         old, new = self.plane.process, self.started[-1]
-        codes = [old.wait(25)]
+        codes = [old.wait(85)]
         try:
-            wait_until(lambda: self.own_descriptors() <= self.descriptors + 16, 25, "descriptors")
+            wait_until(lambda: self.own_descriptors() <= self.descriptors + 16, 85, "descriptors")
         except LabError:
             self.soak.fail(f"{self.own_descriptors()} descriptors are open without clients, and "
                            f"{self.descriptors} were at the start")

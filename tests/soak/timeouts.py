@@ -8,7 +8,7 @@ import time
 FORMAT = "{refusal} {status} {client} {user_agent} {time} {whole_us}"
 # {reason in the log: (key, default in seconds)}
 TIMEOUTS = {"tls": ("header-timeout", 10), "head-late": ("header-timeout", 10),
-            "body-late": ("body-timeout", 30), "idle": ("idle-timeout", 60),
+            "body-late": ("body-timeout", 60), "idle": ("idle-timeout", 60),
             "connect-late": ("connect-timeout", 3), "server-late": ("timeout", 60)}
 COMPLETE = "-"  # the reason of a line without a failure
 SLACK = 0.5  # seconds, for the link

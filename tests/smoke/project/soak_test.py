@@ -52,15 +52,15 @@ class Rules(unittest.TestCase):
                 (("tls", "-", 5, 15), [], [(0, 9), (15, 50)], "although the generator kept up"),
                 (("tls", "-", 5, 12), [], late, "a fault"),
                 (("tls", "-", 1, 11), [], late, "no reason"),  # an earlier connection
-                (("body-late", "7", 5, 45), [6, 15, 47], late, "because the generator was late"),
-                (("body-late", "7", 5, 45), [6, 15, 47], [], "although the generator kept up"),
-                (("body-late", "7", 5, 45), [6, 20], late, "a fault"),
-                (("body-late", "8", 5, 45), [], late, "no reason"),  # another request
-                (("-", "7", 5, 6), [6, 15, 47], late, "because the generator was late"),
-                (("-", "7", 5, 6), [6, 25, 47], late, "a complete response"),
+                (("body-late", "7", 5, 75), [6, 15, 77], late, "because the generator was late"),
+                (("body-late", "7", 5, 75), [6, 15, 77], [], "although the generator kept up"),
+                (("body-late", "7", 5, 75), [6, 20], late, "a fault"),
+                (("body-late", "8", 5, 75), [], late, "no reason"),  # another request
+                (("-", "7", 5, 6), [6, 15, 77], late, "because the generator was late"),
+                (("-", "7", 5, 6), [6, 25, 77], late, "a complete response"),
                 (("connect-late", "7", 5, 8), [], late, "connect-timeout was due"),
-                (("no-memory", "7", 5, 45), [], late, "not a timeout")):
-            error = "cut: closed", None, 4, 50, "10.3.0.1", "7", 5, moves
+                (("no-memory", "7", 5, 75), [], late, "not a timeout")):
+            error = "cut: closed", None, 4, 80, "10.3.0.1", "7", 5, moves
             result = {"count": 1, "done": 1, "latencies": [], "errors": [error], "delays": delays}
             row = proxy.row_of("uploads", result, [], False, {"10.3.0.1": [timeouts.Line(*line)]})
             (text,) = row.timeouts if "was late" in expected else row.errors
