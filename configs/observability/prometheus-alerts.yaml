@@ -335,8 +335,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The target of {{ $labels.forwarder }} on {{ $labels.instance }} may lose records: {{ $labels.setting }}."
-          description: Run `weirctl show forwarding`, and change the topics in the target.
+          summary: "The target of {{ $labels.forwarder }} may lose records: {{ $labels.setting }}."
+          description: Run `weirctl show forwarding` on {{ $labels.instance }}, and fix the target.
   - name: weir-cluster
     rules:
       - alert: WeirClusterNoLeader

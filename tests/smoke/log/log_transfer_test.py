@@ -133,8 +133,9 @@ class Forwarding(TransferTest):
         target = self.new_target()
         verifiers = json.loads(subprocess.check_output(
             [target.weirctl, "log", "password", "--json"], input=b"right\n", timeout=60))
-        target.write(configuration(self.lab.path("writer.log"), address=TARGET, size="64MiB", users=[
-            {"name": "edge", **verifiers, "topics": {"write": ["orders"]}}]))
+        target.write(configuration(self.lab.path("writer.log"), address=TARGET, size="64MiB",
+                                   users=[{"name": "edge", **verifiers,
+                                           "topics": {"write": ["orders"]}}]))
         target.start(resolved=False)
         source = self.start_broker(size="64MiB", forward=forwarder(
             sasl={"user": "edge", "password-file": self.file("writer", b"right\n")}))

@@ -112,8 +112,8 @@ static const char *fetch_all(int16_t version)
     return lab_ask(&lab, KAFKA_OFFSET_FETCH, version, &request);
 }
 
-// In order, whatever the order of the commits. Each offset was committed with its partition's
-// number as the leader epoch, and only epoch 0 exists.
+// In order, whatever the order of the commits. Only partition 0 was committed with the log's own
+// leader epoch.
 static void check_all(const char *answer)
 {
     static const int32_t partitions[] = {0, 1, 2, 3, 5, 7, 9};

@@ -279,7 +279,7 @@ int lab_commit(struct consumer *consumer, int32_t partition, int64_t offset)
 {
     struct kafka_offset_commit_partition item = {.index = partition,
                                                  .committed_offset = offset,
-                                                 .committed_leader_epoch = partition,
+                                                 .committed_leader_epoch = partition == 0 ? 0 : 3,
                                                  .committed_metadata = span_of_string("note")};
     struct kafka_offset_commit_topic topic = {span_of_string(consumer->topic), {&item, 1}};
     struct kafka_offset_commit_request request = {
