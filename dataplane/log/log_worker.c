@@ -492,6 +492,8 @@ static void *run(void *argument)
         } else if (spool_awaits_retention(worker->spool))
             retain(worker);
         uint64_t pause_ns = compact(worker, after_ns / COMPACT_NS != now_ns / COMPACT_NS);
+        if (spool_erase(worker->spool, after_ns / NANOSECONDS_PER_MILLISECOND))
+            pause_ns = min_u64(pause_ns, COMPACT_NS);
         sleep_ns = pause_ns < sleep_ns ? pause_ns : sleep_ns;
         take_rules(worker);
         clients_poll(worker->clients);

@@ -311,6 +311,9 @@ static void end_old(struct spool *spool)
 {
     struct compaction *compaction = &spool->compaction;
     struct merge *merge = &compaction->merge;
+    uint32_t rest = merge->output_size % DEVICE_BLOCK;
+    memcpy(merge->whole_tail,
+           extent_memory(&spool->arena, merge->output) + merge->output_size - rest, rest);
     merge->count++;
     merge->whole = merge->grown;
     merge->whole.next_offset = merge->end_offset;
@@ -471,12 +474,23 @@ static void copy_flushed(struct device_operation *operation, enum error error)
     spool->compaction.step = COMPACT_REPLACE;
 }
 
-static void flush_copy(struct spool *spool)
+// Overwrites the residue after the new segment's records, and then flushes the segment.
+static void finish_copy(struct device_operation *operation, enum error error)
 {
-    struct compaction *compaction = &spool->compaction;
-    compaction->under_way = true;
-    compaction->operation.done = copy_flushed;
-    device_flush(spool->device, &compaction->operation);
+    struct spool *spool = spool_of(operation, compaction.operation);
+    struct merge *merge = &spool->compaction.merge;
+    if (error || spool->failed)
+        return copy_flushed(operation, error ? error : spool->failed);
+    spool->compaction.under_way = true;
+    if (merge->output_from == 0 || merge->output_from >= merge->residue_end) {
+        operation->done = copy_flushed;
+        return device_flush(spool->device, operation);
+    }
+    uint32_t size = MIN(merge->residue_end - merge->output_from, ERASE_RANGE);
+    merge->residue_end -= size;
+    operation->done = finish_copy;
+    erase_write_zeros(spool, segment_offset(&spool->layout, merge->segment) + merge->residue_end,
+                      size, operation);
 }
 
 static void copy_written(struct device_operation *operation, enum error error)
@@ -490,7 +504,18 @@ static void copy_written(struct device_operation *operation, enum error error)
     if (compaction->full && compaction->merge.is_dry_run)
         compaction->step = COMPACT_REPLACE;
     else if (compaction->full)
-        flush_copy(spool);
+        finish_copy(operation, ERROR_NONE);
+}
+
+// Takes back the records of an old segment that did not fit. Their copies would outlive the
+// deletion of the originals.
+static void discard_overflow(struct merge *merge, uint8_t *memory)
+{
+    if (merge->whole.used < merge->output_from) {
+        merge->output_from = merge->whole.used / DEVICE_BLOCK * DEVICE_BLOCK;
+        memcpy(memory, merge->whole_tail, merge->whole.used - merge->output_from);
+    }
+    merge->output_size = merge->whole.used - merge->output_from;
 }
 
 // Writes whole blocks, and keeps the last one for what follows; at the end, that too.
@@ -499,6 +524,8 @@ static void write_copy(struct spool *spool)
     struct compaction *compaction = &spool->compaction;
     struct merge *merge = &compaction->merge;
     uint8_t *memory = extent_memory(&spool->arena, merge->output);
+    if (compaction->full && merge->count > 0 && !merge_takes_from_next(compaction))
+        discard_overflow(merge, memory);
     uint32_t rest = merge->output_size % DEVICE_BLOCK, size = merge->output_size - rest;
     memcpy(merge->tail, memory + size, rest);
     if (compaction->full && rest > 0) {
@@ -514,10 +541,11 @@ static void write_copy(struct spool *spool)
     merge->output_size = rest;
     compaction->operation.done = copy_written;
     compaction->under_way = true;
-    if (size > 0 && !merge->is_dry_run)
-        device_write(spool->device, &write, false, &compaction->operation);
-    else
-        copy_written(&compaction->operation, ERROR_NONE);
+    if (size == 0 || merge->is_dry_run)
+        return copy_written(&compaction->operation, ERROR_NONE);
+    segment_of(spool, merge->segment)->residue = RESIDUE_CERTAIN; // unless the merge is committed
+    merge->residue_end = MAX(merge->residue_end, merge->output_from);
+    device_write(spool->device, &write, false, &compaction->operation);
 }
 
 // Whether the old segments are still there: they go from the first one on.
@@ -608,6 +636,8 @@ static void copy_some(struct spool *spool)
             return;
         directory_reserve(&spool->directory, number);
         merge->segment = number;
+        if (segment_of(spool, number)->residue != RESIDUE_NONE)
+            merge->residue_end = segment_room(&spool->directory);
         index_init(&merge->index, number, merge->mark);
     }
     read_some(spool, copied);

@@ -57,6 +57,8 @@ struct merge {
     struct extent *output;  // that is being written
     uint32_t output_from, output_size; // bytes: where it goes in the segment, and what is in it
     uint32_t output_wanted;            // bytes of a batch that has outgrown the last output, or 0
+    uint32_t residue_end;              // bytes: up to here, the new segment may hold other records
+    uint8_t whole_tail[DEVICE_BLOCK];  // the last block of `whole`
     uint8_t tail[DEVICE_BLOCK];        // what is in the last block so far
 };
 

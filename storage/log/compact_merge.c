@@ -17,7 +17,7 @@ void merge_begin_segment(struct compaction *compaction, uint64_t first_offset)
 {
     struct merge *merge = &compaction->merge;
     merge->overflows = false;
-    merge->output_from = merge->output_size = merge->output_wanted = 0;
+    merge->output_from = merge->output_size = merge->output_wanted = merge->residue_end = 0;
     merge->whole = merge->grown = (struct segment){.first_offset = first_offset};
     merge->mark = segment_mark();
     compaction->full = false;

@@ -24,6 +24,7 @@ enum error directory_init(struct directory *directory, const struct superblock *
         .segment_count = layout->segment_count,
         .segment_size = (uint32_t)layout->segment_size,
         .free_first = SEGMENT_NONE,
+        .erasing = SEGMENT_NONE,
     };
     directory->usable_count =
         layout->segment_count - layout_snapshot_segments(layout, &directory->snapshot_first);
@@ -259,12 +260,18 @@ static void leave_free(struct directory *directory, uint32_t number)
     CHECK(directory->free_first == number && directory->free_count > 0);
     directory->free_first = directory->segments[number].next;
     directory->free_count--;
+    if (directory->erasing == number)
+        directory->erasing = SEGMENT_NONE;
 }
 
 static void become_free(struct directory *directory, uint32_t number, uint64_t position)
 {
     struct segment *segment = &directory->segments[number];
-    *segment = (struct segment){.next = SEGMENT_NONE, .freed = position, .busy = segment->busy};
+    bool was_compacted = segment->partition && segment->partition->topic->options.compacted;
+    *segment = (struct segment){.next = SEGMENT_NONE,
+                                .freed = position,
+                                .busy = segment->busy,
+                                .residue = was_compacted ? RESIDUE_CERTAIN : segment->residue};
     if (!directory->opened)
         return;
     if (directory->free_count++ == 0)
@@ -281,7 +288,24 @@ void directory_reserve(struct directory *directory, uint32_t segment)
 
 void directory_unreserve(struct directory *directory, uint32_t segment)
 {
-    become_free(directory, segment, 0);
+    become_free(directory, segment, directory->segments[segment].freed);
+}
+
+void directory_end_erasing(struct directory *directory)
+{
+    uint32_t number = directory->erasing, previous = directory->free_first;
+    struct segment *segments = directory->segments;
+    segments[number].residue = RESIDUE_NONE;
+    directory->erasing = SEGMENT_NONE;
+    if (previous == number)
+        return;
+    while (segments[previous].next != number)
+        previous = segments[previous].next;
+    segments[previous].next = segments[number].next;
+    if (directory->free_last == number)
+        directory->free_last = previous;
+    segments[number].next = directory->free_first;
+    directory->free_first = number;
 }
 
 uint32_t directory_tail(const struct directory *directory, const struct partition *partition)
@@ -337,7 +361,10 @@ static enum error apply_segment(struct directory *directory, const struct entry_
         return error;
     if (directory->opened)
         leave_free(directory, entry->segment);
+    // The partition may not fill the segment, so certain residue is erased when it is free again.
+    bool has_residue = directory->segments[entry->segment].residue == RESIDUE_CERTAIN;
     directory->segments[entry->segment] = (struct segment){
+        .residue = has_residue ? RESIDUE_CERTAIN : RESIDUE_NONE,
         .partition = partition,
         .first_offset = entry->first_offset,
         .next_offset = entry->next_offset,

@@ -23,12 +23,20 @@ struct topic {
     uint32_t partition_count;
 };
 
+// Whether a segment holds records of a compacted topic that no partition owns (erase.h).
+enum residue {
+    RESIDUE_NONE,
+    RESIDUE_POSSIBLE,
+    RESIDUE_CERTAIN,
+};
+
 struct segment {
     struct partition *partition; // NULL: it is free
     uint64_t first_offset, next_offset;
     uint64_t newest_ms;
     uint32_t used;                   // bytes
-    uint32_t busy : 27;              // reads and writes under way
+    uint32_t busy : 25;              // reads and writes under way
+    uint32_t residue : 2;            // enum residue
     uint32_t borrowed : 1;           // from the reserve for tombstones
     uint32_t unsure : 1;             // it may have later times
     uint32_t clean : 1;              // compaction has been there
@@ -94,8 +102,9 @@ struct directory {
     uint32_t usable_count;          // all other segments
     uint32_t lives;                 // that partitions had
     bool opened;                    // else nobody knows yet which segments are free
-    uint32_t free_first, free_last; // the one freed first is taken next
+    uint32_t free_first, free_last; // the first is taken next
     uint32_t free_count;
+    uint32_t erasing;         // a free segment, or SEGMENT_NONE once it is taken
     uint32_t partition_count; // partitions of all topics
     uint32_t compacted_count; // partitions of compacted topics
     uint32_t compacted_end;   // above the numbers of those that have a segment
@@ -134,6 +143,9 @@ void directory_find_free(struct directory *directory);
 // A segment that is free becomes nobody's, for compaction to write to, and free again.
 void directory_reserve(struct directory *directory, uint32_t segment);
 void directory_unreserve(struct directory *directory, uint32_t segment);
+
+// Notes that `erasing` is blank, and moves it to the front of the free segments.
+void directory_end_erasing(struct directory *directory);
 
 // What the journal says of a segment later shows that its partition does not have it any more,
 // though the entry that said so is lost.

@@ -35,16 +35,18 @@ static void list_newest(struct partition *partition, struct extent *extent)
     partition->newest = extent;
 }
 
+bool segment_is_reusable(const struct spool *spool, uint32_t number)
+{
+    const struct segment *segment = &spool->directory.segments[number];
+    // flush.c says why a freed segment has to wait.
+    return segment->busy == 0 && segment->freed < spool->journal.announced &&
+           segment_offset(&spool->layout, number + 1) <= spool->device->ready;
+}
+
 uint32_t segment_next_free(const struct spool *spool)
 {
     uint32_t number = spool->directory.free_first;
-    if (number == SEGMENT_NONE)
-        return SEGMENT_NONE;
-    const struct segment *segment = &spool->directory.segments[number];
-    // flush.c says why a freed segment has to wait.
-    bool is_ready = segment->busy == 0 && segment->freed < spool->journal.announced &&
-                    segment_offset(&spool->layout, number + 1) <= spool->device->ready;
-    return is_ready ? number : SEGMENT_NONE;
+    return number != SEGMENT_NONE && segment_is_reusable(spool, number) ? number : SEGMENT_NONE;
 }
 
 enum error spool_refuse(struct spool *spool, const struct partition *partition)

@@ -19,6 +19,8 @@ static enum error make_parts(struct spool *spool, const struct spool_options *op
     if (!error)
         error = pages_map(2 * spool->layout.snapshot_size, (void **)&spool->snapshots.memory);
     if (!error)
+        error = pages_map(ERASE_RANGE, (void **)&spool->eraser.memory);
+    if (!error)
         error = indexes_init(&spool->indexes, options->memory, spool->layout.partition_max);
     uint32_t room = (uint32_t)MIN(spool->layout.journal_size / 4, GROUP_SIZE_MAX);
     while (!error && journal->group_count <= FORMAT_FRAMES_IN_FLIGHT &&
@@ -102,6 +104,7 @@ static enum error open_container(struct spool *spool, const struct spool_options
         error = superblocks_write(spool->device, &found, &spool->layout);
     if (error)
         return explain_failure(error, why);
+    erase_suspect_free_segments(spool);
     report_layout(spool, &found);
     return ERROR_NONE;
 }
@@ -142,6 +145,7 @@ void spool_close(struct spool *spool)
     if (!spool)
         return;
     pages_unmap(spool->snapshots.memory, 2 * spool->layout.snapshot_size);
+    pages_unmap(spool->eraser.memory, ERASE_RANGE);
     aborted_fini(&spool->aborted);
     compaction_fini(&spool->compaction);
     compressor_destroy(spool->compressor);

@@ -255,6 +255,10 @@ bool spool_compact(struct spool *spool, uint64_t now_ms, uint32_t budget);
 // 0. Such calls keep up with the appends to compacted topics, and end a shortage of space.
 uint32_t spool_compaction_due(const struct spool *spool);
 
+// Continues to overwrite the segments that compaction has freed, at a bounded rate. `now_ms` is
+// monotonic. Returns true if it should be called again soon. It relies on spool_seal().
+bool spool_erase(struct spool *spool, uint64_t now_ms);
+
 // Looks at closed segments for rot, as slowly as the options say. Each is logged once.
 void spool_scrub(struct spool *spool, uint64_t now_ms);
 

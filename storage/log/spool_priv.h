@@ -11,6 +11,7 @@
 #include "storage/log/arena.h"
 #include "storage/log/compact.h"
 #include "storage/log/directory.h"
+#include "storage/log/erase.h"
 #include "storage/log/format.h"
 #include "storage/log/index.h"
 #include "storage/log/read_cache.h"
@@ -132,6 +133,7 @@ struct spool {
     struct compressor *compressor; // made when one is needed; owned
     uint64_t unpacked;             // bytes that it has made since compaction looked last
     struct compaction compaction;
+    struct eraser eraser;
     struct scrub scrub;
     struct verify verify;
     struct aborted aborted;
@@ -373,6 +375,9 @@ void partition_forget(struct extent *extent); // it is not its partition's any m
 // waits for the next time. Any of them may stop watching meanwhile.
 void partition_take_watches(struct partition *partition, struct spool_watch **watches);
 void watches_call(struct spool_watch **watches);
+
+// Returns true if a free segment may be written to.
+bool segment_is_reusable(const struct spool *spool, uint32_t number);
 
 // The next free segment, or SEGMENT_NONE: there is none, or not yet.
 uint32_t segment_next_free(const struct spool *spool);

@@ -519,6 +519,7 @@ static void run_broker(void)
         run.now_ns += random_below(&run.random, 200) * NANOSECONDS_PER_MILLISECOND;
         timer_wheel_advance(&run.timers, run.now_ns, NULL);
         spool_retain(run.switchboard.spool, now_ms());
+        spool_erase(run.switchboard.spool, now_ms());
     }
     switchboard_send(&run.switchboard);
 }

@@ -64,6 +64,7 @@ static void pass(struct run *run, uint64_t ms)
     run->maintained_ns = run->now_ns;
     spool_retain(run->switchboard.spool, unix_ms);
     spool_compact(run->switchboard.spool, unix_ms, 1u << 20);
+    spool_erase(run->switchboard.spool, run->now_ns / NANOSECONDS_PER_MILLISECOND);
     spool_scrub(run->switchboard.spool, unix_ms);
     spool_seal(run->switchboard.spool);
 }

@@ -33,7 +33,7 @@ struct history {
     uint64_t seed;
     struct entry_sent sent[RECORDS]; // by offset
     uint32_t count;
-    uint64_t now_ms;
+    uint64_t now_ms, erase_ms;
 };
 
 static void append_some(struct history *history, uint32_t batches)
@@ -162,7 +162,8 @@ static void compact_some(struct history *history)
         log->disk->left = random_below(&history->random, 120);
     for (uint32_t i = 0; i < 200 && !log->disk->cut; i++) {
         spool_compact(log->spool, history->now_ms, 60000);
-        spool_submit(log->spool);
+        spool_erase(log->spool, history->erase_ms += 500);
+        spool_seal(log->spool);
         for (uint64_t steps = random_below(&history->random, 4); steps > 0; steps--)
             disk_step(log->disk);
     }

@@ -12,6 +12,7 @@ shared = {
   'bad_sector': 'storage/log',
   'compact': 'storage/log',
   'durability': 'storage/log',
+  'erase': 'storage/log',
   'feed': 'storage/log storage/kafka',
   'gap': 'storage/log',
   'groups_load': 'storage/kafka',

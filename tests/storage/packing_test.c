@@ -65,6 +65,7 @@ static void compact_some(uint32_t steps)
     disk->left = below(run.has_twins ? 6 : 100) == 0 ? below(20) : UINT64_MAX;
     for (; steps > 0 && !disk->cut; steps--) {
         spool_compact(run.log.spool, ++run.now_ms, 150000);
+        spool_erase(run.log.spool, 100 * run.now_ms);
         spool_submit(run.log.spool);
         for (uint32_t i = below(6); i > 0; i--)
             disk_step(disk);
