@@ -28,7 +28,7 @@ void announce_stop(struct daemon *daemon)
 {
     bgp_destroy(daemon->announce.bgp);
     free(daemon->announce.services);
-    daemon->announce = (struct daemon_announce){.bgp = NULL};
+    daemon->announce = (struct daemon_announce){.stopping = daemon->announce.stopping};
 }
 
 uint64_t announce_stall_ns(struct daemon *daemon, uint64_t now_ns)
