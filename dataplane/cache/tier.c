@@ -260,13 +260,16 @@ static void save_memory(struct cache_tier *tier)
     tier_write_abandon(tier);
 }
 
-// The next start must not find objects whose removal could not be written.
-static void discard_file(const struct cache_tier *tier)
+// The next start must not find objects whose removal could not be written. A write in flight would
+// land in a truncated file, which the next start would then refuse, so such a file is deleted.
+static void discard_file(const struct cache_tier *tier, bool is_stopped)
 {
     struct stat found;
     if (!device_is_intact(tier->device))
         return;
-    if (stat(tier->path, &found) == 0 && S_ISREG(found.st_mode) && truncate(tier->path, 0) == 0)
+    if ((!is_stopped && lstat(tier->path, &found) == 0 && S_ISREG(found.st_mode) &&
+         unlink(tier->path) == 0) ||
+        (stat(tier->path, &found) == 0 && S_ISREG(found.st_mode) && truncate(tier->path, 0) == 0))
         log_warning("cache: the last purges could not be written, so the disk tier was emptied",
                     LOG_STRING("path", tier->path));
     else
@@ -286,7 +289,7 @@ static bool stop_disk(struct cache_tier *tier)
     }
     bool stopped = cache_disk_is_stopped(tier->disk);
     if (cache_disk_durable(tier->disk) < cache_disk_changes(tier->disk))
-        discard_file(tier);
+        discard_file(tier, stopped);
     return stopped;
 }
 
