@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <linux/tcp.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,6 +10,7 @@
 
 #include "base/os/clock.h"
 #include "base/os/shortage.h"
+#include "base/transport/socket/liveness.h"
 #include "controlplane/health/judge.h"
 
 #define EVENTS_MAX 16 // in a turn: others of the loop wait for its end
@@ -85,19 +85,13 @@ void probe_end(struct probe *probe, const char *why, uint64_t now_ns)
                  now_ns - probe->began_ns);
 }
 
-// Returns 0 unless a TCP handshake has succeeded, so a server that is gone gets no extra time.
-static uint64_t round_trip_ms(int fd)
-{
-    struct tcp_info info = {.tcpi_min_rtt = 0};
-    getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof(info)});
-    return info.tcpi_min_rtt == UINT32_MAX ? 0 : info.tcpi_min_rtt / 1000;
-}
-
+// Without a TCP handshake there is no round trip, so a server that is gone gets no extra time.
 bool probe_is_late(struct probe *probe, int fd, uint64_t now_ns)
 {
     if (probe->may_extend && now_ns >= probe->began_ns + probe->timeout_ns) {
         probe->may_extend = false;
-        probe->timeout_ns += TIMEOUT_TRIPS * round_trip_ms(fd) * NANOSECONDS_PER_MILLISECOND;
+        probe->timeout_ns +=
+            TIMEOUT_TRIPS * (socket_round_trip_us(fd) / 1000ULL) * NANOSECONDS_PER_MILLISECOND;
     }
     return now_ns >= probe->began_ns + probe->timeout_ns;
 }

@@ -59,11 +59,10 @@ static int get(void)
     return fd;
 }
 
-// Returns the state of the worker's end of a connection, or zeros if it has closed that end.
-static struct tcp_info far_end_of(int fd)
+// Returns the worker's end of a connection, or -1 if it has closed that end.
+static int far_fd_of(int fd)
 {
     struct sockaddr_in ours, theirs, other_ours, other_theirs;
-    struct tcp_info info = {0};
     const socklen_t size = sizeof(ours);
     assert_int_equal(getsockname(fd, (struct sockaddr *)&ours, &(socklen_t){size}), 0);
     assert_int_equal(getpeername(fd, (struct sockaddr *)&theirs, &(socklen_t){size}), 0);
@@ -72,8 +71,15 @@ static struct tcp_info far_end_of(int fd)
             getsockname(other, (struct sockaddr *)&other_ours, &(socklen_t){size}) == 0 &&
             other_ours.sin_family == AF_INET && other_theirs.sin_port == ours.sin_port &&
             other_ours.sin_port == theirs.sin_port)
-            getsockopt(other, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof(info)});
+            return other;
     }
+    return -1;
+}
+
+static struct tcp_info far_end_of(int fd)
+{
+    struct tcp_info info = {0};
+    getsockopt(far_fd_of(fd), IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof(info)});
     return info;
 }
 
@@ -342,6 +348,81 @@ static void a_slow_http2_server_gets_one_probe_and_keeps_its_connection(void **u
     }
 }
 
+// Sends the first byte alone, and then an even number. The worker's end drops segments of odd
+// length until remember() is called for the result.
+static int send_with_gap(int fd, const char *data, size_t size)
+{
+    struct sock_filter even[] = {
+        BPF_STMT(BPF_LD | BPF_W | BPF_LEN, 0), BPF_JUMP(BPF_JMP | BPF_JSET | BPF_K, 1, 0, 1),
+        BPF_STMT(BPF_RET | BPF_K, 0), BPF_STMT(BPF_RET | BPF_K, UINT32_MAX)};
+    const struct sock_fprog program = {COUNT_OF(even), even};
+    struct tcp_info info;
+    const int far = far_fd_of(fd);
+    assert_int_equal(setsockopt(far, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof(program)), 0);
+    assert_int_equal(setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)), 0);
+    assert_int_equal(send(fd, data, 1, MSG_EOR), 1);
+    assert_int_equal(send(fd, data + 1, size - 1, 0), size - 1);
+    RIG_AWAIT(getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof(info)}) == 0 &&
+              info.tcpi_sacked > 0);
+    return far;
+}
+
+static void a_response_behind_a_lost_segment_outlasts_one_timeout(void **unused)
+{
+    static const char response[] = "HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\nx";
+    configure("", "timeout: 5s,");
+    const int patient = get(), first = keep(content_accept());
+    const int hopeless = get(), second = keep(content_accept());
+    const int far = send_with_gap(first, response, sizeof(response) - 1);
+    send_with_gap(second, response, sizeof(response) - 1);
+    rig_outlast_ms(&rig, 5100);
+    remember(far);
+    assert_int_equal(content_read(patient), 200);
+    rig_outlast_ms(&rig, 5100);
+    assert_int_equal(content_read(hopeless), 504);
+    RIG_AWAIT((rig_outlast_ms(&rig, 10), has_logged("a lost TCP segment")));
+    assert_true(has_logged("\"party\":\"network\""));
+}
+
+static void a_lost_segment_does_not_extend_the_timeout_of_a_try(void **unused)
+{
+    configure("", "retry: {attempts: 1, per-try-timeout: 1s},");
+    const int client = get(), server = keep(content_accept());
+    send_with_gap(server, "HTT", 3);
+    rig_outlast_ms(&rig, 1100);
+    assert_int_equal(content_read(client), 504);
+}
+
+static void uploads_behind_a_lost_segment_outlast_one_timeout(void **unused)
+{
+    static const char frame[] = {0, 0, 2, DATA, END_STREAM, 0, 0, 0, 1, 'a', 'b'};
+    configure("limits: {body-timeout: 5s},", "");
+    const int patient = keep(connect_client()), hopeless = keep(connect_client());
+    struct peer *multiplexed = &peers[peer_count++];
+    int servers[2];
+    rig_say(patient, "POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 4\r\n\r\na");
+    servers[0] = keep(content_accept());
+    peer_open_client(multiplexed, connect_client());
+    peer_send_headers(multiplexed, 1, 0,
+                      ":method: POST\n:scheme: http\n:authority: h\n:path: /\ncontent-length: 3\n");
+    peer_send(multiplexed, DATA, 0, 1, "c", 1);
+    servers[1] = keep(content_accept());
+    peer_sync(multiplexed);
+    rig_say(hopeless, "POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 4\r\n\r\na");
+    keep(content_accept());
+    const int far[] = {send_with_gap(patient, "bcd", 3),
+                       send_with_gap(multiplexed->fd, frame, sizeof(frame))};
+    send_with_gap(hopeless, "bcd", 3);
+    rig_outlast_ms(&rig, 5100);
+    remember(far[0]);
+    remember(far[1]);
+    rig_hear(servers[0], "abcd");
+    rig_hear(servers[1], "cab");
+    assert_int_equal(content_count(STREAM_REFUSALS, REFUSAL_BODY_LATE), 0);
+    rig_outlast_ms(&rig, 5100);
+    content_await(STREAM_REFUSALS, REFUSAL_BODY_LATE, 1);
+}
+
 static void sending_to_a_client_does_not_postpone_its_ping(void **unused)
 {
     uint8_t payload[FRAME_SIZE_MAX];
@@ -406,6 +487,9 @@ int main(int argc, char **argv)
         TEST(a_ping_outlasts_an_outage),
         TEST(an_http2_upload_that_progresses_outlasts_the_timeout),
         TEST(a_slow_http2_server_gets_one_probe_and_keeps_its_connection),
+        TEST(a_response_behind_a_lost_segment_outlasts_one_timeout),
+        TEST(a_lost_segment_does_not_extend_the_timeout_of_a_try),
+        TEST(uploads_behind_a_lost_segment_outlast_one_timeout),
         TEST(sending_to_a_client_does_not_postpone_its_ping),
         TEST(a_relay_ends_with_a_dead_peer_and_outlasts_a_slow_one),
         TEST(a_quiet_relay_lasts_an_hour),

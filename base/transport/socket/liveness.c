@@ -5,7 +5,10 @@
 #include "base/transport/socket/liveness.h"
 
 #include <errno.h>
+#include <linux/sock_diag.h>
+#include <linux/sockios.h>
 #include <linux/tcp.h>
+#include <sys/ioctl.h>
 
 #include "base/containers/container.h"
 #include "base/transport/socket/socket_priv.h"
@@ -38,10 +41,10 @@ void transport_keep_alive(struct connection *connection, uint64_t idle_ns)
 }
 
 // Returns zeros for a Unix socket.
-static struct tcp_info read_info(const struct socket_connection *self)
+static struct tcp_info read_info(int fd)
 {
     struct tcp_info info = {.tcpi_state = 0};
-    getsockopt(self->fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof(info)});
+    getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof(info)});
     return info;
 }
 
@@ -66,7 +69,7 @@ static void check_again(struct socket_connection *self, uint64_t delay_ms)
 static void check_silence(struct timer *timer, uint64_t now_ns, void *context)
 {
     struct socket_connection *self = CONTAINER_OF(timer, struct socket_connection, liveness);
-    const struct tcp_info info = read_info(self);
+    const struct tcp_info info = read_info(self->fd);
     const uint64_t silent_ms = MIN(info.tcpi_last_ack_recv, info.tcpi_last_data_recv);
     const uint64_t limit_ms = silence_limit_ms(self);
     if (info.tcpi_unacked == 0 && info.tcpi_notsent_bytes == 0 && !self->queue)
@@ -95,7 +98,7 @@ uint32_t connection_unanswered(struct connection *connection)
     const struct socket_connection *self = socket_below(connection);
     if (self->stage == STAGE_FAILED)
         return UINT32_MAX;
-    const struct tcp_info info = read_info(self);
+    const struct tcp_info info = read_info(self->fd);
     return unanswered_of(&info);
 }
 
@@ -106,9 +109,32 @@ bool connection_is_in_doubt(struct connection *connection)
            connection_unanswered(connection) >= DOUBT_TIMEOUTS;
 }
 
+// The socket holds received data, but none of it can be read.
+bool connection_has_gap(struct connection *connection)
+{
+    const struct socket_connection *self = socket_below(connection);
+    uint32_t memory[SK_MEMINFO_VARS] = {0};
+    int readable = 0;
+    if (self->transport->now_ns - self->received_ns < LIVENESS_QUIET_NS)
+        return false;
+    getsockopt(self->fd, SOL_SOCKET, SO_MEMINFO, memory, &(socklen_t){sizeof(memory)});
+    return memory[SK_MEMINFO_RMEM_ALLOC] > 0 && ioctl(self->fd, SIOCINQ, &readable) == 0 &&
+           readable == 0;
+}
+
+bool connection_awaits_retransmission(struct connection *connection, uint64_t timeout_ns)
+{
+    struct socket_connection *self = socket_below(connection);
+    if (!connection_has_gap(connection))
+        return false;
+    if (self->gap_ns <= self->received_ns)
+        self->gap_ns = self->transport->now_ns;
+    return self->transport->now_ns - self->gap_ns < timeout_ns;
+}
+
 uint32_t connection_arrived_segments(struct connection *connection)
 {
-    return read_info(socket_below(connection)).tcpi_data_segs_in;
+    return read_info(socket_below(connection)->fd).tcpi_data_segs_in;
 }
 
 void connection_set_user_timeout(struct connection *connection, uint32_t timeout_ms)
@@ -117,14 +143,24 @@ void connection_set_user_timeout(struct connection *connection, uint32_t timeout
                sizeof(timeout_ms));
 }
 
+uint32_t socket_round_trip_us(int fd)
+{
+    const uint32_t lowest_us = read_info(fd).tcpi_min_rtt;
+    return lowest_us == UINT32_MAX ? 0 : lowest_us; // the maximum stands for no sample
+}
+
 uint32_t connection_round_trip_us(struct connection *connection)
 {
-    const uint32_t lowest_us = read_info(socket_below(connection)).tcpi_min_rtt;
-    return lowest_us == UINT32_MAX ? 0 : lowest_us; // the maximum stands for no sample
+    return socket_round_trip_us(socket_below(connection)->fd);
 }
 
 uint64_t connection_allow_ns(struct connection *connection, uint64_t floor_ns)
 {
     return floor_ns +
            ((uint64_t)connection_round_trip_us(connection) * NANOSECONDS_PER_MICROSECOND);
+}
+
+bool connection_has_waited(struct connection *connection, uint64_t waited_ns, uint64_t floor_ns)
+{
+    return waited_ns >= floor_ns && waited_ns >= connection_allow_ns(connection, floor_ns);
 }

@@ -19,6 +19,14 @@ void transport_keep_alive(struct connection *connection, uint64_t idle_ns);
 // Returns when the connection was established, or has last read data.
 uint64_t connection_received_ns(struct connection *connection);
 
+// Returns true if the connection has stalled, and the peer's data waits behind a lost segment.
+bool connection_has_gap(struct connection *connection);
+
+// Returns true if an expired wait of `timeout_ns` for the peer's data should start again, because
+// there is a gap. The peer has done its part then. After an outage, its next retransmission may
+// take as long again. One stall gets one such extension.
+bool connection_awaits_retransmission(struct connection *connection, uint64_t timeout_ns);
+
 // Returns how many segments with data have arrived, also those that wait behind a lost one. The
 // count wraps. Costs a system call.
 uint32_t connection_arrived_segments(struct connection *connection);
@@ -37,3 +45,8 @@ bool connection_is_in_doubt(struct connection *connection);
 
 // Returns `floor_ns` plus the connection's round-trip time. Costs a system call.
 uint64_t connection_allow_ns(struct connection *connection, uint64_t floor_ns);
+// Returns true if `waited_ns` has reached that sum. A shorter wait than the floor costs no call.
+bool connection_has_waited(struct connection *connection, uint64_t waited_ns, uint64_t floor_ns);
+
+// Like connection_round_trip_us(), for a socket that the transport does not own.
+uint32_t socket_round_trip_us(int fd);

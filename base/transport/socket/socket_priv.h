@@ -30,6 +30,7 @@ struct socket_connection {
     struct socket_fallback *fallback; // owned, or NULL; only until it is connected
     struct timer liveness;            // runs while data may be in flight; see liveness.c
     uint64_t received_ns;             // see connection_received_ns()
+    uint64_t gap_ns;                  // when a timeout first found the latest gap
     int fd;
     uint32_t pinned_sends; // zero-copy sends that await their notification
     uint8_t stage;

@@ -12,13 +12,14 @@
 // In TLS the last data is close_notify, so there only the end of reading can stand for that time.
 static bool has_given_up(struct socket_connection *self, bool is_encrypted)
 {
-    const uint64_t allowed_ns = connection_allow_ns(&self->base, CONNECTION_HALF_CLOSE_NS);
+    uint64_t waited_ns = self->transport->now_ns - self->watched_ns;
     struct tcp_info info;
-    if (is_encrypted ||
-        getsockopt(self->fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof(info)}) < 0)
-        return self->transport->now_ns >= self->watched_ns + allowed_ns;
-    return info.tcpi_last_data_recv >=
-           info.tcpi_last_ack_recv + (allowed_ns / NANOSECONDS_PER_MILLISECOND);
+    if (!is_encrypted &&
+        getsockopt(self->fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof(info)}) == 0)
+        waited_ns =
+            (info.tcpi_last_data_recv - MIN(info.tcpi_last_data_recv, info.tcpi_last_ack_recv)) *
+            (uint64_t)NANOSECONDS_PER_MILLISECOND;
+    return connection_has_waited(&self->base, waited_ns, CONNECTION_HALF_CLOSE_NS);
 }
 
 static void closed(struct ring_operation *operation, int32_t result, uint32_t flags)

@@ -121,5 +121,5 @@ bool http2_session_ignores_ping(const struct http2_session *session)
         return false;
     const uint64_t waited_ns =
         transport_now_ns(session->worker->transport) - session->keepalive.pinged_ns;
-    return waited_ns >= DOUBT_NS && waited_ns >= connection_allow_ns(session->connection, DOUBT_NS);
+    return connection_has_waited(session->connection, waited_ns, DOUBT_NS);
 }

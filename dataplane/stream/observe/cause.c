@@ -13,6 +13,7 @@ static const struct {
 };
 
 const char ending_unacknowledged[] = "no TCP acknowledgement";
+const char ending_segment_lost[] = "a lost TCP segment";
 
 const char *party_name(enum party party)
 {
@@ -45,7 +46,8 @@ enum outcome cause_outcome(enum cause cause, bool is_connected)
 enum party ending_party(const struct ending *ending)
 {
     bool has_no_reply = (ending->cause == CAUSE_NO_RESPONSE && ending->phase == PHASE_CONNECT) ||
-                        ending->detail == ending_unacknowledged;
+                        ending->detail == ending_unacknowledged ||
+                        ending->detail == ending_segment_lost;
     return has_no_reply ? PARTY_NETWORK : causes[ending->cause].party;
 }
 

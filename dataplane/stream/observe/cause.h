@@ -70,8 +70,8 @@ struct ending {
     uint8_t phase;      // enum phase
 };
 
-// The detail of a wait that the network has caused, whatever has ended it.
-extern const char ending_unacknowledged[];
+// The details of a wait that the network has caused, whatever has ended it.
+extern const char ending_unacknowledged[], ending_segment_lost[];
 
 const char *party_name(enum party party);
 const char *phase_name(enum phase phase);

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/transport/socket/liveness.h"
 #include "dataplane/stream/http/path.h"
 #include "dataplane/stream/proxy/client_priv.h"
 
@@ -135,6 +136,13 @@ struct client *client_create(struct proxy_listener *listener, const struct desti
                               .terms = terms_of(listener)};
     proxy_listener_add_client(listener);
     return client;
+}
+
+bool client_body_is_delayed(const struct client *client)
+{
+    return client->connection &&
+           connection_awaits_retransmission(client->connection,
+                                            client->listener->config->limits.body_timeout_ns);
 }
 
 void client_set_address(struct client *client, const struct ip_address *address, uint16_t port)

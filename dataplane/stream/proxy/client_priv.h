@@ -81,6 +81,8 @@ struct client *client_create(struct proxy_listener *listener,
                              const struct destination *destination);
 // `port` is 0 on a Unix socket.
 void client_set_address(struct client *client, const struct ip_address *address, uint16_t port);
+// Returns true if an expired `body-timeout` should start again, because a segment was lost.
+bool client_body_is_delayed(const struct client *client);
 // The connection is closed already, or belongs to a tunnel.
 void client_free(struct client *client);
 // The `describe` of struct http_peer for a client over TCP.

@@ -666,8 +666,8 @@ static bool survives_fin(struct http1_stream *stream)
     if (verdict == HALF_CLOSE_IGNORED)
         return true;
     if (verdict == HALF_CLOSE_ABORTS ||
-        now_ns - stream->received_ns >=
-            connection_allow_ns(stream->client->connection, CONNECTION_HALF_CLOSE_NS))
+        connection_has_waited(stream->client->connection, now_ns - stream->received_ns,
+                              CONNECTION_HALF_CLOSE_NS))
         return false;
     if (!exchange_has_responded(&stream->exchange)) {
         stream->abort_ns = now_ns + HALF_CLOSE_GRACE_NS;
@@ -725,7 +725,8 @@ static void expired(struct connection *connection)
         exchange_refuse(bound_exchange(stream), REFUSAL_HEAD_LATE);
     else if (stream && stream->abort_ns)
         end_grace(stream);
-    else if (!connection_progresses(connection))
+    else if (!connection_progresses(connection) &&
+             !(stream && exchange_awaits_body(&stream->exchange) && client_body_is_delayed(client)))
         abort_client(client, REFUSAL_BODY_LATE, stream != NULL);
     else if (stream)
         exchange_flow(&stream->exchange);

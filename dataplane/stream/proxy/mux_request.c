@@ -126,6 +126,8 @@ static void body_timed_out(struct timer *timer, uint64_t now_ns, void *context)
     struct mux_request *request = REQUEST_OF(timer, body_timer);
     if (request->peeks)
         start_after_peek(request, BODY_UNKNOWN);
+    else if (client_body_is_delayed(request->client))
+        exchange_flow(&request->exchange);
     else
         mux_request_abort(request, REFUSAL_BODY_LATE);
 }

@@ -64,7 +64,7 @@ static void timer_expired(struct timer *timer, uint64_t now_ns, void *context)
     else if (now_ns < upstream->dispatch.deadline_ns && is_arriving(upstream))
         upstream->ops->flow(upstream);
     else
-        upstream_time_out(upstream);
+        upstream_expire(upstream);
 }
 
 static bool send_replay(struct upstream *upstream)

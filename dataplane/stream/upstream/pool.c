@@ -176,7 +176,7 @@ static void expired(struct connection *connection)
     else if (self->in_backlog)
         backlog_expired(self);
     else if (self->upstream)
-        upstream_time_out(self->upstream);
+        upstream_expire(self->upstream);
     else
         drop_idle(connection);
 }

@@ -137,15 +137,17 @@ static bool has_stalled(const struct upstream *upstream)
            now_of(upstream) - resumed_ns > upstream->dispatch.slow_ns;
 }
 
-// Returns true if the attempt has waited in vain because the path to the server is broken.
-static bool was_cut_off(const struct upstream *upstream, enum outcome outcome)
+// Returns the detail if the attempt has waited in vain because of the path to the server, or NULL.
+static const char *network_fault(const struct upstream *upstream, enum outcome outcome)
 {
     const enum cause cause = (enum cause)upstream->dispatch.attempt.ending.cause;
     const bool has_waited = cause == CAUSE_TIMEOUT || cause == CAUSE_DEADLINE ||
                             cause == CAUSE_NO_RESPONSE ||
                             (cause == CAUSE_NONE && outcome == OUTCOME_ABANDONED);
     struct connection *connection = has_waited ? upstream_carrier(upstream) : NULL;
-    return connection && connection_is_in_doubt(connection);
+    if (connection && connection_is_in_doubt(connection))
+        return ending_unacknowledged;
+    return connection && connection_has_gap(connection) ? ending_segment_lost : NULL;
 }
 
 static void end_attempt(struct upstream *upstream, enum outcome outcome, bool persists)
@@ -163,8 +165,9 @@ static void end_attempt(struct upstream *upstream, enum outcome outcome, bool pe
         attempt->ending.phase = (uint8_t)phase_of(upstream);
     else if (attempt->ending.cause == CAUSE_TIMEOUT && outcome == OUTCOME_ABANDONED)
         attempt->ending.cause = CAUSE_DEADLINE;
-    if (was_cut_off(upstream, outcome))
-        attempt->ending.detail = ending_unacknowledged;
+    const char *fault = network_fault(upstream, outcome);
+    if (fault)
+        attempt->ending.detail = fault;
     release_connection(upstream, persists);
     dispatch_end_attempt(&upstream->dispatch, outcome);
     if (upstream->log)
@@ -443,10 +446,28 @@ void upstream_fail(struct upstream *upstream, struct ending ending)
     dispatch_retry(&upstream->dispatch, &facts);
 }
 
+// `per-try-timeout` is the operator's way to leave a bad path early, so it gets no extension.
+static bool is_response_delayed(const struct upstream *upstream)
+{
+    struct connection *connection = upstream_carrier(upstream);
+    const uint64_t now_ns = now_of(upstream), until_ns = upstream_timeout_ns(upstream);
+    return connection && until_ns > now_ns &&
+           (upstream->responding || !upstream->dispatch.backend->config->retry.per_try_ns) &&
+           connection_awaits_retransmission(connection, until_ns - now_ns);
+}
+
 void upstream_time_out(struct upstream *upstream)
 {
     upstream_fail(upstream, upstream->established ? (struct ending){.cause = CAUSE_TIMEOUT}
                                                   : server_judge_timeout(own_connection(upstream)));
+}
+
+void upstream_expire(struct upstream *upstream)
+{
+    if (is_response_delayed(upstream))
+        upstream->ops->flow(upstream);
+    else
+        upstream_time_out(upstream);
 }
 
 void upstream_log_invalid(const struct upstream *upstream, const char *rule, const char *why)

@@ -83,6 +83,8 @@ uint64_t upstream_timeout_ns(const struct upstream *upstream);
 // connection is established.
 void upstream_fail(struct upstream *upstream, struct ending ending);
 void upstream_time_out(struct upstream *upstream);
+// The attempt's timer has expired: times out, unless a lost segment delays the response.
+void upstream_expire(struct upstream *upstream);
 // Returns true if `retry.statuses` has ended the attempt, whose final response is then discarded.
 // The owner may be gone in that case.
 bool upstream_retry_status(struct upstream *upstream);
