@@ -49,7 +49,8 @@ class Load(StreamTest):
         resource.setrlimit(resource.RLIMIT_NOFILE, (1024, most))
         cls.config = configuration(
             certificates=[certificate],
-            listeners=[{"name": "plain", "address": f"{HOST}:{PLAIN}", "backend": "web"},
+            listeners=[{"name": "plain", "address": f"{HOST}:{PLAIN}", "backend": "web",
+                        "limits": {"idle-timeout": "1h"}},  # 10,000 requests can take minutes
                        {"name": "secure", "address": f"{HOST}:{SECURE}", "backend": "web",
                         "tls": {"certificates": ["web"]}}],
             routes=[{"name": "uploads", "methods": ["PUT"], "backend": "origin"},
