@@ -13,7 +13,7 @@
 #define SLACK_NS   (4 * NANOSECONDS_PER_MILLISECOND)
 #define SHARE_PART 8U // of the spare memory, while all of it is spare
 #define GUESS_PART 4U // of that share
-#define GUESS_MAX  (1U << 20)
+#define GUESS_MAX  (2U << 20)
 
 static uint64_t excess(uint64_t value, uint64_t limit)
 {
