@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "bench/shim/shim.h"
-#include "storage/kafka/codec.h"
+#include "storage/kafka/protocol/codec.h"
 
 #define MEMORY     8192u
 #define PARTITIONS 8u

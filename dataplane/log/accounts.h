@@ -4,7 +4,7 @@
 
 #include "base/config/model/model.h"
 #include "base/wire/scram.h"
-#include "storage/kafka/principal.h"
+#include "storage/kafka/request/principal.h"
 
 struct account {
     struct principal principal;

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "dataplane/log/clients.h"
-#include "storage/kafka/intake.h"
+#include "storage/kafka/data/intake.h"
 
 #define ARENA_SIZE 8192u
 #define SIZE_BYTES 4u

@@ -6,7 +6,7 @@
 
 #include "base/bytes/text.h"
 #include "dataplane/log/log_counters.h"
-#include "storage/kafka/group_lag.h"
+#include "storage/kafka/groups/lag.h"
 
 struct series {
     char label[STATS_LABEL_SIZE]; // first, as the tree's key; empty if the slot is free

@@ -32,8 +32,8 @@
 #include "dataplane/log/log_counters.h"
 #include "dataplane/log/log_lag.h"
 #include "dataplane/log/log_transfer.h"
-#include "storage/kafka/feed.h"
-#include "storage/kafka/transaction_admin.h"
+#include "storage/kafka/data/feed.h"
+#include "storage/kafka/transactions/admin.h"
 
 #define CONNECTIONS      10000u
 #define RESERVED_CLIENTS 16U

@@ -1,9 +1,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "storage/kafka/changes.h"
-#include "storage/kafka/groups.h"
-#include "storage/kafka/transactions.h"
+#include "storage/kafka/admin/changes.h"
+#include "storage/kafka/groups/groups.h"
+#include "storage/kafka/transactions/transactions.h"
 #include "storage/log/isolation.h"
 
 #define CLOCK_STEP_MIN_MS 2000 // less may be a delay between the readings of the two clocks

@@ -3,8 +3,8 @@
 #pragma once
 
 #include "base/containers/timer.h"
-#include "storage/kafka/codec.h"
-#include "storage/kafka/principal.h"
+#include "storage/kafka/protocol/codec.h"
+#include "storage/kafka/request/principal.h"
 #include "storage/log/spool.h"
 
 struct broker;

@@ -1,49 +1,15 @@
-kafka_lib = static_library('kafka',
-  'acls.c',
+# The layers, from the lowest.
+kafka_sources = []
+subdir('protocol')
+subdir('topics')
+subdir('request')
+subdir('groups')
+subdir('transactions')
+subdir('data')
+subdir('admin')
+
+kafka_lib = static_library('kafka', kafka_sources,
   'broker.c',
-  'changes.c',
-  'configs.c',
-  'configs_describe.c',
-  'coordinator.c',
-  'delete_records.c',
-  'duplicates.c',
-  'feed.c',
-  'fetch.c',
-  'fetch_aborted.c',
-  'fetch_check.c',
-  'fetch_read.c',
-  'intake.c',
-  'lending.c',
-  'list_offsets.c',
-  'log_dirs.c',
-  'group_describe.c',
-  'group_forget.c',
-  'group_join.c',
-  'group_lag.c',
-  'group_members.c',
-  'group_offsets.c',
-  'group_pending.c',
-  'group_protocols.c',
-  'group_rebalance.c',
-  'group_records.c',
-  'group_rights.c',
-  'groups.c',
-  'memory.c',
-  'messages.c',
-  'metadata.c',
-  'principal.c',
-  'produce.c',
-  'produce_check.c',
-  'read.c',
-  'scan.c',
-  'topic_config.c',
-  'topics.c',
-  'transaction_admin.c',
-  'transaction_describe.c',
-  'transaction_records.c',
-  'transaction_requests.c',
-  'transactions.c',
-  'write.c',
   include_directories: root, dependencies: [spool_dep])
 kafka_dep = declare_dependency(
   link_with: kafka_lib, include_directories: root, dependencies: [spool_dep])

@@ -9,7 +9,7 @@
 #include "base/bytes/cursor.h"
 #include "base/check.h"
 #include "base/os/clock.h"
-#include "storage/kafka/groups.h"
+#include "storage/kafka/groups/groups.h"
 #include "tests/fuzz/fuzz.h"
 
 #define MEMORY  (1u << 18)

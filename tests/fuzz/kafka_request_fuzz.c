@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "storage/kafka/broker_priv.h"
-#include "storage/kafka/codec_priv.h"
+#include "storage/kafka/request/response.h"
+#include "storage/kafka/protocol/layout.h"
 #include "tests/fuzz/fuzz.h"
 
 #define MEMORY  (1u << 20)

@@ -1,7 +1,7 @@
 // Any bytes as lines of "<operation byte>name=value", and as stored settings. What is accepted
 // survives storing and loading, and its formatted value is accepted again.
 #include "base/check.h"
-#include "storage/kafka/topic_config.h"
+#include "storage/kafka/topics/topic_config.h"
 #include "tests/fuzz/fuzz.h"
 
 static const struct spool_limits limits = {.batch_size_max = INT32_MAX, .segment_size = 1 << 21};

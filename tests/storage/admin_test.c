@@ -1,7 +1,7 @@
 // The admin APIs give Kafka's results and error codes, and every error has a message.
 #include <stdio.h>
 
-#include "storage/kafka/topic_config.h"
+#include "storage/kafka/topics/topic_config.h"
 #include "tests/storage/broker_rig.h"
 #include "tests/test.h"
 

@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
-#include "storage/kafka/broker_priv.h"
-#include "storage/kafka/codec_priv.h"
+#include "storage/kafka/request/response.h"
+#include "storage/kafka/protocol/layout.h"
 #include "tests/test.h"
 
 #define DISK_SIZE     (32u << 20)

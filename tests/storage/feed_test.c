@@ -1,5 +1,5 @@
 // Records that another thread gives to the log.
-#include "storage/kafka/feed.h"
+#include "storage/kafka/data/feed.h"
 
 #include <pthread.h>
 #include <sched.h>

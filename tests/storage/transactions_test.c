@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "base/os/clock.h"
-#include "storage/kafka/transaction_admin.h"
+#include "storage/kafka/transactions/admin.h"
 #include "storage/log/format.h"
 #include "storage/log/isolation.h"
 #include "storage/record/batch_builder.h"

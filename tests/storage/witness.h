@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "storage/kafka/codec.h"
+#include "storage/kafka/protocol/codec.h"
 #include "storage/log/spool.h"
 
 #define WITNESS_PARTITIONS 4u // of a topic, at most

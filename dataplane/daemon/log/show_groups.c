@@ -4,7 +4,7 @@
 
 #include "base/ipc/json_get.h"
 #include "dataplane/daemon/daemon.h"
-#include "storage/kafka/group_lag.h"
+#include "storage/kafka/groups/lag.h"
 
 struct listing {
     const struct broker *broker;

@@ -3,7 +3,7 @@
 
 #include "base/ipc/json_get.h"
 #include "dataplane/daemon/daemon.h"
-#include "storage/kafka/topic_config.h"
+#include "storage/kafka/topics/topic_config.h"
 
 static void set_limit(json_t *item, const char *key, uint64_t limit, uint64_t unit)
 {

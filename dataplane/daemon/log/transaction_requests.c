@@ -4,7 +4,7 @@
 
 #include "base/ipc/json_get.h"
 #include "dataplane/daemon/daemon.h"
-#include "storage/kafka/transaction_admin.h"
+#include "storage/kafka/transactions/admin.h"
 
 struct listing {
     const struct broker *broker;

@@ -2,7 +2,7 @@
 // when it is full or flushed. Except for opening and closing, this runs on the access log's thread.
 #pragma once
 
-#include "storage/kafka/feed.h"
+#include "storage/kafka/data/feed.h"
 
 struct access_topic;
 

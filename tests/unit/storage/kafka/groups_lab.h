@@ -2,7 +2,7 @@
 // what real ones do.
 #pragma once
 
-#include "storage/kafka/groups.h"
+#include "storage/kafka/groups/groups.h"
 
 #define LAB_RECORDS 16384u
 #define LAB_TEXT    65536u

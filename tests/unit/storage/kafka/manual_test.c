@@ -2,8 +2,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "storage/kafka/codec.h"
-#include "storage/kafka/topic_config.h"
+#include "storage/kafka/protocol/codec.h"
+#include "storage/kafka/topics/topic_config.h"
 #include "tests/files.h"
 #include "tests/test.h"
 

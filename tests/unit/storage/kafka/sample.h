@@ -1,7 +1,7 @@
 // Messages for tests, made and told by the table, so that a new field is tested with it.
 #pragma once
 
-#include "storage/kafka/codec_priv.h"
+#include "storage/kafka/protocol/layout.h"
 
 struct sample {
     struct kafka_arena *arena;

@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "base/os/clock.h"
-#include "storage/kafka/feed.h"
+#include "storage/kafka/data/feed.h"
 #include "tests/storage/small_log.h"
 #include "tests/test.h"
 

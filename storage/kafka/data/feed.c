@@ -1,0 +1,160 @@
+#include "storage/kafka/data/feed.h"
+
+#include <stdatomic.h>
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "storage/kafka/request/response.h"
+
+#define TOPIC_NAME_MAX 249u
+
+struct fed {
+    struct spool_append append; // first; the log's, as the next two
+    struct feed *feed;          //
+    bool under_way;             // it is being appended
+    _Atomic bool given;         // whose all below is: the log's, or the other thread's
+    uint32_t size, records;
+    uint32_t topic_size;
+    char topic[TOPIC_NAME_MAX];
+    uint8_t memory[FEED_BATCH_SIZE];
+};
+
+struct feed {
+    struct spool *spool;
+    void (*wake)(void *context);
+    void *context;
+    struct spool_waiter waiter; // for room, or for a topic
+    bool waiting;
+    uint32_t next;         // batch to append
+    _Atomic uint64_t lost; // records; writer: the log's thread
+    uint32_t next_taken;   // the other thread's
+    struct fed batches[FEED_BATCHES];
+};
+
+static bool is_given(const struct fed *fed)
+{
+    return atomic_load_explicit(&fed->given, memory_order_acquire);
+}
+
+static void give_back(struct fed *fed, enum error error)
+{
+    struct feed *feed = fed->feed;
+    uint64_t lost = atomic_load_explicit(&feed->lost, memory_order_relaxed);
+    if (error)
+        atomic_store_explicit(&feed->lost, lost + fed->records, memory_order_relaxed);
+    fed->under_way = false;
+    atomic_store_explicit(&fed->given, false, memory_order_release);
+}
+
+static void appended(struct spool_append *append, enum error error)
+{
+    give_back((struct fed *)append, error);
+}
+
+static enum error append(struct fed *fed, struct partition *partition)
+{
+    struct cursor cursor = cursor_of(span_of(fed->memory, fed->size));
+    struct batch batch;
+    CHECK(batch_read_produced(&cursor, &batch) == BATCH_OK);
+    fed->append.done = appended;
+    return spool_append(fed->feed->spool, partition, &batch, &fed->append);
+}
+
+static enum error make_topic(struct feed *feed, struct span name)
+{
+    struct spool_topic options = broker_new_topic(spool_defaults(feed->spool), name, 1);
+    options.durability = SPOOL_PROCESS_CRASH;
+    return spool_create_topic(feed->spool, &options, &feed->waiter);
+}
+
+// False: it waits, and this batch comes again.
+static bool take(struct feed *feed, struct fed *fed)
+{
+    struct span topic = span_of(fed->topic, fed->topic_size);
+    struct partition *partition = spool_partition(feed->spool, topic, 0);
+    enum error error = ERROR_NONE;
+    if (!partition)
+        error = make_topic(feed, topic);
+    else if (fed->size > 0)
+        error = append(fed, partition);
+    if (error == ERROR_FULL)
+        spool_wait_for_room(feed->spool, &feed->waiter);
+    feed->waiting = error == ERROR_FULL || (!partition && !error);
+    if (feed->waiting)
+        return false;
+    fed->under_way = true;
+    if (error || fed->size == 0)
+        give_back(fed, error);
+    return true;
+}
+
+void feed_turn(struct feed *feed)
+{
+    for (;;) {
+        struct fed *fed = &feed->batches[feed->next];
+        if (feed->waiting || fed->under_way || !is_given(fed) || !take(feed, fed))
+            return;
+        feed->next = (feed->next + 1) % FEED_BATCHES;
+    }
+}
+
+static void go_on(struct spool_waiter *waiter, enum error error)
+{
+    struct feed *feed = (struct feed *)((uint8_t *)waiter - offsetof(struct feed, waiter));
+    feed->waiting = false;
+    feed_turn(feed); // hears of the error, too
+}
+
+enum error feed_create(struct spool *spool, void (*wake)(void *context), void *context,
+                       struct feed **feed)
+{
+    struct feed *made = calloc(1, sizeof(*made));
+    if (!made)
+        return ERROR_NO_MEMORY;
+    made->spool = spool;
+    made->wake = wake;
+    made->context = context;
+    made->waiter.done = go_on;
+    for (uint32_t i = 0; i < FEED_BATCHES; i++)
+        made->batches[i].feed = made;
+    *feed = made;
+    return ERROR_NONE;
+}
+
+void feed_destroy(struct feed *feed)
+{
+    free(feed);
+}
+
+uint8_t *feed_take(struct feed *feed)
+{
+    struct fed *fed = &feed->batches[feed->next_taken];
+    return is_given(fed) ? NULL : fed->memory;
+}
+
+void feed_give(struct feed *feed, struct span topic, uint32_t size, uint32_t records)
+{
+    struct fed *fed = &feed->batches[feed->next_taken];
+    CHECK(!is_given(fed) && size <= FEED_BATCH_SIZE && topic.size <= TOPIC_NAME_MAX);
+    memcpy(fed->topic, topic.data, topic.size);
+    fed->topic_size = (uint32_t)topic.size;
+    fed->size = size;
+    fed->records = records;
+    feed->next_taken = (feed->next_taken + 1) % FEED_BATCHES;
+    atomic_store_explicit(&fed->given, true, memory_order_release);
+    feed->wake(feed->context);
+}
+
+uint64_t feed_lost(const struct feed *feed)
+{
+    return atomic_load_explicit(&feed->lost, memory_order_relaxed);
+}
+
+bool feed_is_idle(const struct feed *feed)
+{
+    for (uint32_t i = 0; i < FEED_BATCHES; i++) {
+        if (is_given(&feed->batches[i]))
+            return false;
+    }
+    return true;
+}

@@ -1,0 +1,12 @@
+kafka_sources += files(
+  'feed.c',
+  'fetch.c',
+  'fetch_aborted.c',
+  'fetch_check.c',
+  'fetch_read.c',
+  'intake.c',
+  'lending.c',
+  'list_offsets.c',
+  'produce.c',
+  'produce_check.c',
+)

@@ -1,0 +1,55 @@
+#include "storage/kafka/groups/lag.h"
+
+#include "storage/kafka/request/response.h"
+#include "storage/kafka/groups/groups_priv.h"
+
+static uint64_t visit_topic(const struct spool *spool, const struct group_topic *topic,
+                            const struct lag_visitor *visitor)
+{
+    uint64_t total = 0;
+    for (uint32_t i = 0; i < topic->count; i++) {
+        const struct topic_offset *committed = &topic->offsets[i];
+        const struct partition *partition =
+            spool_partition(spool, topic->name.text, (uint32_t)committed->index);
+        if (!partition || committed->offset < 0) // clients commit -1 to mean "no offset"
+            continue;
+        struct spool_offsets ends = spool_offsets(partition);
+        uint64_t from = (uint64_t)committed->offset;
+        from = MAX(ends.first, from);
+        const struct lag_partition item = {.topic = topic->name.text,
+                                           .index = (uint32_t)committed->index,
+                                           .committed_offset = committed->offset,
+                                           .next_offset = ends.next,
+                                           .lag = from < ends.next ? ends.next - from : 0};
+        if (visitor->partition)
+            visitor->partition(visitor->context, &item);
+        total += item.lag;
+    }
+    return total;
+}
+
+static void visit_group(const struct spool *spool, const struct group *group,
+                        const struct lag_visitor *visitor)
+{
+    struct lag_group item = {.id = group->name.text,
+                             .state = group_state_name(group->state),
+                             .members = group->member_count};
+    for (const struct group_topic *topic = group->topics; topic; topic = topic->next) {
+        uint64_t lag = visit_topic(spool, topic, visitor);
+        if (visitor->topic)
+            visitor->topic(visitor->context, item.id, topic->name.text, lag);
+        item.topics++;
+        item.lag += lag;
+    }
+    if (visitor->group)
+        visitor->group(visitor->context, &item);
+}
+
+void broker_visit_lag(const struct broker *broker, const struct span *id,
+                      const struct lag_visitor *visitor)
+{
+    const struct groups *groups = coordinator_groups(broker->coordinator);
+    for (const struct group *group = id ? group_find(groups, *id) : groups->first; group;
+         group = id ? NULL : group->next)
+        visit_group(broker->options.spool, group, visitor);
+}

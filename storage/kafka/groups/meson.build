@@ -1,0 +1,15 @@
+kafka_sources += files(
+  'coordinator.c',
+  'describe.c',
+  'forget.c',
+  'groups.c',
+  'join.c',
+  'lag.c',
+  'members.c',
+  'offsets.c',
+  'pending.c',
+  'protocols.c',
+  'rebalance.c',
+  'records.c',
+  'rights.c',
+)

@@ -1,0 +1,6 @@
+kafka_sources += files(
+  'messages.c',
+  'read.c',
+  'scan.c',
+  'write.c',
+)

@@ -1,0 +1,5 @@
+kafka_sources += files(
+  'duplicates.c',
+  'memory.c',
+  'principal.c',
+)

@@ -1,0 +1,3 @@
+kafka_sources += files(
+  'topic_config.c',
+)
