@@ -83,7 +83,7 @@ void log_lag_publish(struct log_lag *lag, const struct broker *broker)
     const struct lag_visitor visitor = {.topic = publish_topic, .context = lag};
     lag->omitted = 0;
     lag->first_free = 0;
-    broker_visit_lag(broker, NULL, &visitor);
+    coordinator_visit_lag(broker_coordinator(broker), NULL, &visitor);
     stats_set(stats_slot(lag->stats, LOG_GROUP_LAG_OMITTED, 0, 0), lag->omitted);
     for (uint32_t slot = 0; slot < lag->used; slot++) {
         struct series *series = &lag->series[slot];

@@ -746,10 +746,11 @@ static void advance_abort(void *context, const struct spool *spool)
     struct abort_request *request = context;
     struct log_worker *worker = request->worker;
     if (!request->has_begun)
-        request->error = broker_abort_transaction(worker->broker, request->id,
-                                                  transport_now_ns(worker->transport));
+        request->error = transactions_abort(broker_transactions(worker->broker), request->id,
+                                            transport_now_ns(worker->transport));
     request->has_begun = true;
-    request->is_pending = broker_is_aborting(worker->broker, request->id);
+    request->is_pending =
+        transactions_is_aborting(broker_transactions(worker->broker), request->id);
     spool_submit(worker->spool);
 }
 

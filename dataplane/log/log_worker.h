@@ -87,7 +87,7 @@ struct spool_verification;
 enum error log_worker_verify(struct log_worker *worker, const struct span *topic,
                              struct spool_verification *verification);
 
-// Aborts a transaction, and waits until that is durable. Errors as broker_abort_transaction().
+// Aborts a transaction, and waits until that is durable. Errors as transactions_abort().
 // ERROR_TIMEOUT: the log is slow or has failed, and the abort may still take effect.
 enum error log_worker_abort_transaction(struct log_worker *worker, const struct span *id);
 

@@ -1,41 +1,210 @@
-#include <stdio.h>
+// The top layer: it passes each request to its handler, creates the layers, and loads their state
+// from the offsets topic. No other file sees `struct broker`.
+#include "storage/kafka/broker.h"
+
 #include <stdlib.h>
 
+#include "base/check.h"
 #include "storage/kafka/admin/changes.h"
-#include "storage/kafka/groups/groups.h"
+#include "storage/kafka/data/data.h"
 #include "storage/kafka/transactions/transactions.h"
 #include "storage/log/isolation.h"
+#include "storage/record/record.h"
 
 #define CLOCK_STEP_MIN_MS 2000 // less may be a delay between the readings of the two clocks
 
-#define OUTPUT_SIZE_MIN 512u
-#define PIECES_MIN      4u
-#define MESSAGE_SIZE    512u
+struct broker {
+    struct broker_context *context;    // owned; it may outlive the broker: see memory_leave()
+    struct coordinator *coordinator;   // owned
+    struct transactions *transactions; // owned
+    struct broker_data data;
+};
+
+// An API's handler, in the field for the state that it needs.
+struct api {
+    void (*plain)(struct broker_exchange *exchange);
+    void (*data)(struct broker_data *data, struct broker_exchange *exchange);
+    void (*groups)(struct coordinator *coordinator, struct broker_exchange *exchange);
+    void (*transactions)(struct transactions *transactions, struct broker_exchange *exchange);
+    void (*cancel)(struct broker_exchange *exchange); // NULL: the response comes soon anyway
+};
+
+#define GROUP_API       {.groups = coordinator_ask, .cancel = coordinator_cancel}
+#define TRANSACTION_API {.transactions = transactions_handle, .cancel = transactions_cancel}
+
+static const struct api apis[] = {
+    [KAFKA_PRODUCE] = {.data = broker_produce, .cancel = broker_produce_cancel},
+    [KAFKA_FETCH] = {.data = broker_fetch, .cancel = broker_fetch_cancel},
+    [KAFKA_LIST_OFFSETS] = {.plain = broker_list_offsets, .cancel = broker_list_offsets_cancel},
+    [KAFKA_OFFSET_FOR_LEADER_EPOCH] = {.plain = broker_offset_for_leader_epoch},
+    [KAFKA_API_VERSIONS] = {.plain = broker_api_versions},
+    [KAFKA_METADATA] = {.plain = broker_metadata},
+    [KAFKA_DESCRIBE_ACLS] = {.plain = broker_describe_acls},
+    [KAFKA_DESCRIBE_CONFIGS] = {.plain = broker_describe_configs},
+    [KAFKA_DESCRIBE_CLUSTER] = {.plain = broker_describe_cluster},
+    [KAFKA_DESCRIBE_LOG_DIRS] = {.plain = broker_describe_log_dirs},
+    [KAFKA_CREATE_TOPICS] = {.plain = broker_create_topics, .cancel = changes_cancel},
+    [KAFKA_DELETE_TOPICS] = {.groups = broker_delete_topics, .cancel = changes_cancel},
+    [KAFKA_CREATE_PARTITIONS] = {.plain = broker_create_partitions, .cancel = changes_cancel},
+    [KAFKA_ALTER_CONFIGS] = {.plain = broker_alter_configs, .cancel = changes_cancel},
+    [KAFKA_INCREMENTAL_ALTER_CONFIGS] = {.plain = broker_incremental_alter_configs,
+                                         .cancel = changes_cancel},
+    [KAFKA_DELETE_RECORDS] = {.plain = broker_delete_records, .cancel = changes_cancel},
+    [KAFKA_INIT_PRODUCER_ID] = TRANSACTION_API,
+    [KAFKA_ADD_PARTITIONS_TO_TXN] = TRANSACTION_API,
+    [KAFKA_ADD_OFFSETS_TO_TXN] = TRANSACTION_API,
+    [KAFKA_TXN_OFFSET_COMMIT] = TRANSACTION_API,
+    [KAFKA_END_TXN] = TRANSACTION_API,
+    [KAFKA_DESCRIBE_PRODUCERS] = {.transactions = transactions_describe_producers},
+    [KAFKA_DESCRIBE_TRANSACTIONS] = {.transactions = transactions_describe},
+    [KAFKA_LIST_TRANSACTIONS] = {.transactions = transactions_list},
+    [KAFKA_FIND_COORDINATOR] = {.plain = broker_find_coordinator},
+    [KAFKA_JOIN_GROUP] = GROUP_API,
+    [KAFKA_SYNC_GROUP] = GROUP_API,
+    [KAFKA_HEARTBEAT] = GROUP_API,
+    [KAFKA_LEAVE_GROUP] = GROUP_API,
+    [KAFKA_OFFSET_COMMIT] = GROUP_API,
+    [KAFKA_OFFSET_FETCH] = GROUP_API,
+    [KAFKA_OFFSET_DELETE] = GROUP_API,
+    [KAFKA_DESCRIBE_GROUPS] = GROUP_API,
+    [KAFKA_LIST_GROUPS] = GROUP_API,
+    [KAFKA_DELETE_GROUPS] = GROUP_API,
+};
+
+static void handle(void *owner, struct broker_exchange *exchange)
+{
+    struct broker *broker = owner;
+    CHECK(exchange->request.header.api < COUNT_OF(apis));
+    const struct api *api = &apis[exchange->request.header.api];
+    CHECK(api->plain || api->data || api->groups || api->transactions);
+    if (api->data)
+        api->data(&broker->data, exchange);
+    else if (api->groups)
+        api->groups(broker->coordinator, exchange);
+    else if (api->transactions)
+        api->transactions(broker->transactions, exchange);
+    else
+        api->plain(exchange);
+}
+
+void *broker_lend(struct broker *broker, struct broker_exchange *exchange, size_t size)
+{
+    return memory_lend(broker->context, exchange, size);
+}
+
+void broker_ask(struct broker *broker, struct broker_exchange *exchange, uint64_t now_ns)
+{
+    broker->context->now_ns = now_ns;
+    exchange->broker = broker->context;
+    memory_begin(exchange);
+    if (exchange->request.header.api != KAFKA_PRODUCE)
+        exchange->user->taken(exchange);
+    handle(broker, exchange);
+}
+
+void broker_cancel(struct broker_exchange *exchange)
+{
+    if (memory_cancel(exchange))
+        return broker_end_silently(exchange);
+    if (apis[exchange->request.header.api].cancel)
+        apis[exchange->request.header.api].cancel(exchange);
+}
+
+void broker_end(struct broker_exchange *exchange)
+{
+    if (exchange->request.header.api == KAFKA_FETCH)
+        broker_fetch_end(exchange);
+    memory_end(exchange);
+}
+
+struct loading {
+    struct spool_read read; // first
+    enum error error;
+};
+
+static void read_done(struct spool_read *read, enum error error)
+{
+    ((struct loading *)read)->error = error;
+}
+
+// Returns the offset behind the records, or 0 where there are none.
+static uint64_t load_records(struct broker *broker, const struct spool_read *read)
+{
+    uint64_t next = 0;
+    for (uint32_t i = 0; i < read->count; i++) {
+        struct cursor cursor = cursor_of(read->pieces[i]);
+        struct record_reader reader;
+        struct record record;
+        struct batch batch;
+        while (batch_read(&cursor, &batch) == BATCH_OK) {
+            next = (uint64_t)batch_next_offset(&batch);
+            if (record_reader_init(&reader, &batch, NULL, NULL, 0))
+                continue; // none of ours: those are not compressed
+            while (record_next(&reader, &record) == ERROR_NONE)
+                if (!transactions_load(broker->transactions, record.key, record.value))
+                    groups_load(coordinator_groups(broker->coordinator), record.key, record.value);
+        }
+    }
+    return next;
+}
+
+// What cannot be read just now is not forgotten: then there is no broker.
+static enum error load(struct broker *broker)
+{
+    struct spool *spool = broker->context->options.spool;
+    struct partition *partition = spool_partition(spool, span_of_string(SPOOL_OFFSETS_TOPIC), 0);
+    if (!partition)
+        return ERROR_NONE;
+    struct spool_offsets offsets = spool_offsets(partition);
+    for (uint64_t offset = offsets.first; offset < offsets.next;) {
+        struct loading loading = {.read.done = read_done};
+        if (!spool_read(spool, partition, offset, 1u << 20, &loading.read, &loading.error))
+            while (loading.read.under_way)
+                spool_wait(spool);
+        if (loading.error)
+            return loading.error;
+        uint64_t next = load_records(broker, &loading.read);
+        spool_read_end(&loading.read);
+        if (next <= offset)
+            break;
+        offset = next;
+    }
+    return ERROR_NONE;
+}
+
+static enum error start(struct broker *broker)
+{
+    broker->coordinator = coordinator_create(broker->context);
+    if (broker->coordinator)
+        broker->transactions =
+            transactions_create(broker->context, coordinator_groups(broker->coordinator));
+    if (!broker->transactions)
+        return ERROR_NO_MEMORY;
+    enum error error = broker_data_init(&broker->data, broker->context, broker->transactions);
+    if (!error)
+        error = load(broker);
+    if (error)
+        return error;
+    coordinator_start(broker->coordinator);
+    return transactions_start(broker->transactions);
+}
 
 enum error broker_create(const struct broker_options *options, struct broker **broker)
 {
     struct broker *made = calloc(1, sizeof(*made));
-    if (!made)
-        return ERROR_NO_MEMORY;
-    made->options = *options;
-    made->now_ns = options->now_ns;
-    timer_init(&made->look, memory_look);
-    enum error error = lending_create(spool_memory(options->spool), &made->lending);
-    if (!error)
-        error = transactions_create(made);
-    if (!error)
-        error = coordinator_create(made);
-    if (!error)
-        error = transactions_start(made->transactions);
-    if (error) {
-        transactions_destroy(made->transactions);
-        coordinator_destroy(made->coordinator);
-        free(made->lending);
+    if (!made || !(made->context = malloc(sizeof(*made->context)))) {
         free(made);
-        return error;
+        return ERROR_NO_MEMORY;
     }
-    *broker = made;
-    return ERROR_NONE;
+    *made->context = (struct broker_context){
+        .options = *options, .now_ns = options->now_ns, .memory = {.retry = handle, .owner = made}};
+    timer_init(&made->context->memory.look, memory_look);
+    enum error error = start(made);
+    if (error)
+        broker_destroy(made);
+    else
+        *broker = made;
+    return error;
 }
 
 void broker_destroy(struct broker *broker)
@@ -44,242 +213,56 @@ void broker_destroy(struct broker *broker)
         return;
     transactions_destroy(broker->transactions);
     coordinator_destroy(broker->coordinator);
-    timer_cancel(broker->options.timers, &broker->look);
-    compressor_destroy(broker->compressor);
-    lending_leave(broker->lending);
-    memory_leave(broker);
+    broker_data_fini(&broker->data);
+    timer_cancel(broker->context->options.timers, &broker->context->memory.look);
+    memory_leave(broker->context);
+    free(broker);
 }
 
 void broker_set_policy(struct broker *broker, struct broker_policy policy)
 {
-    broker->policy = policy;
+    broker->context->policy = policy;
 }
 
 void broker_follow_clock(struct broker *broker, uint64_t now_ns, int64_t unix_ms)
 {
-    uint64_t since_ms = (now_ns - broker->options.now_ns) / NANOSECONDS_PER_MILLISECOND;
-    int64_t step_ms = unix_ms - broker->options.unix_ms - (int64_t)since_ms;
+    uint64_t since_ms = (now_ns - broker->context->options.now_ns) / NANOSECONDS_PER_MILLISECOND;
+    int64_t step_ms = unix_ms - broker->context->options.unix_ms - (int64_t)since_ms;
     if (llabs(step_ms) < CLOCK_STEP_MIN_MS)
         return;
-    broker->now_ns = now_ns; // an earlier time could now be before 1970
-    broker->options.unix_ms += step_ms;
+    broker->context->now_ns = now_ns; // an earlier time could now be before 1970
+    broker->context->options.unix_ms += step_ms;
     transactions_step_clock(broker->transactions, step_ms);
     groups_restart_retention(coordinator_groups(broker->coordinator), unix_ms);
+}
+
+struct coordinator *broker_coordinator(const struct broker *broker)
+{
+    return broker->coordinator;
+}
+
+struct transactions *broker_transactions(const struct broker *broker)
+{
+    return broker->transactions;
 }
 
 struct broker_figures broker_figures(const struct broker *broker)
 {
     const struct groups_figures *groups = groups_figures(coordinator_groups(broker->coordinator));
-    struct broker_figures figures = broker->figures;
-    figures.groups = groups->groups;
-    figures.members = groups->members;
-    figures.rebalances = groups->rebalances;
-    figures.expired_members = groups->expired_members;
-    figures.aborted_ranges = isolation_aborted(broker->options.spool)->count;
-    return figures;
-}
-
-void broker_end_silently(struct broker_exchange *exchange)
-{
-    exchange->output = (struct kafka_output){.piece_count = 0};
-    exchange->user->answered(exchange);
-}
-
-void broker_fail(struct broker_exchange *exchange)
-{
-    if (memory_wait(exchange))
-        return;
-    exchange->output = (struct kafka_output){.failed = true};
-    exchange->user->answered(exchange);
-}
-
-void broker_write(struct broker_exchange *exchange, union kafka_response answer, size_t pieces)
-{
-    struct kafka_output *output = &exchange->output;
-    exchange->has_begun = true;
-    for (size_t room = OUTPUT_SIZE_MIN;; room *= 4) {
-        *output = (struct kafka_output){.room = room, .piece_room = pieces + PIECES_MIN};
-        output->bytes = broker_take(exchange, room);
-        output->pieces = broker_take(exchange, output->piece_room * sizeof(*output->pieces));
-        output->failed = !output->bytes || !output->pieces;
-        if (output->failed)
-            return;
-        kafka_response_write(output, &exchange->request.header, answer);
-        if (!output->failed)
-            return;
-    }
-}
-
-void broker_answer(struct broker_exchange *exchange, union kafka_response answer, size_t pieces)
-{
-    broker_write(exchange, answer, pieces);
-    exchange->user->answered(exchange);
-}
-
-int16_t kafka_error_of(enum error error)
-{
-    switch (error) {
-    case ERROR_NONE:
-        return KAFKA_ERROR_NONE;
-    case ERROR_NOT_FOUND:
-        return KAFKA_ERROR_OFFSET_OUT_OF_RANGE;
-    case ERROR_TOO_LARGE:
-        return KAFKA_ERROR_MESSAGE_TOO_LARGE;
-    case ERROR_EXISTS:
-        return KAFKA_ERROR_TOPIC_ALREADY_EXISTS;
-    case ERROR_FULL: // just now
-        return KAFKA_ERROR_REQUEST_TIMED_OUT;
-    case ERROR_INVALID:
-        return KAFKA_ERROR_UNKNOWN_SERVER_ERROR;
-    default: // not the client's fault, so it may retry
-        return KAFKA_ERROR_KAFKA_STORAGE_ERROR;
-    }
-}
-
-const char *broker_error_text(enum error error)
-{
-    switch (error) {
-    case ERROR_DEVICE:
-        return "The log's disk has failed. See the log of weir-dataplane.";
-    case ERROR_NO_SPACE:
-        return "The log is full. Lower the retention of topics, delete one, raise log.size, or run "
-               "weirctl topic alter NAME --when-full drop-oldest.";
-    case ERROR_FULL:
-        return "The log's memory or journal stayed busy until the timeout. Try again.";
-    case ERROR_TIMEOUT:
-        return "An earlier batch of this producer was refused. Send that batch again first.";
-    default:
-        return error_text(error);
-    }
-}
-
-struct span broker_message_v(struct broker_exchange *exchange, const char *format,
-                             va_list arguments)
-{
-    char text[MESSAGE_SIZE];
-    vsnprintf(text, sizeof(text), format, arguments);
-    for (char *at = text; *at; at++)
-        if (*at < ' ' || *at > '~')
-            *at = '?';
-    return broker_copy(exchange, broker_text(text));
-}
-
-struct span broker_message(struct broker_exchange *exchange, const char *format, ...)
-{
-    va_list arguments;
-    va_start(arguments, format);
-    struct span message = broker_message_v(exchange, format, arguments);
-    va_end(arguments);
-    return message;
-}
-
-static void api_versions(struct broker_exchange *exchange)
-{
-    struct kafka_output *output = &exchange->output;
-    *output = (struct kafka_output){.room = OUTPUT_SIZE_MIN, .piece_room = 1};
-    output->bytes = broker_take(exchange, output->room);
-    output->pieces = broker_take(exchange, sizeof(*output->pieces));
-    if (output->bytes && output->pieces)
-        kafka_api_versions_write(output, &exchange->request.header);
-    exchange->user->answered(exchange);
-}
-
-void broker_handle(struct broker_exchange *exchange)
-{
-    switch (exchange->request.header.api) {
-    case KAFKA_PRODUCE:
-        return broker_produce(exchange);
-    case KAFKA_FETCH:
-        return broker_fetch(exchange);
-    case KAFKA_LIST_OFFSETS:
-        return broker_list_offsets(exchange);
-    case KAFKA_METADATA:
-        return broker_metadata(exchange);
-    case KAFKA_API_VERSIONS:
-        return api_versions(exchange);
-    case KAFKA_CREATE_TOPICS:
-        return broker_create_topics(exchange);
-    case KAFKA_DELETE_TOPICS:
-        return broker_delete_topics(exchange);
-    case KAFKA_CREATE_PARTITIONS:
-        return broker_create_partitions(exchange);
-    case KAFKA_DESCRIBE_ACLS:
-        return broker_describe_acls(exchange);
-    case KAFKA_DESCRIBE_CONFIGS:
-        return broker_describe_configs(exchange);
-    case KAFKA_ALTER_CONFIGS:
-        return broker_alter_configs(exchange);
-    case KAFKA_INCREMENTAL_ALTER_CONFIGS:
-        return broker_incremental_alter_configs(exchange);
-    case KAFKA_DELETE_RECORDS:
-        return broker_delete_records(exchange);
-    case KAFKA_DESCRIBE_CLUSTER:
-        return broker_describe_cluster(exchange);
-    case KAFKA_DESCRIBE_LOG_DIRS:
-        return broker_describe_log_dirs(exchange);
-    case KAFKA_OFFSET_FOR_LEADER_EPOCH:
-        return broker_offset_for_leader_epoch(exchange);
-    case KAFKA_INIT_PRODUCER_ID:
-    case KAFKA_ADD_PARTITIONS_TO_TXN:
-    case KAFKA_ADD_OFFSETS_TO_TXN:
-    case KAFKA_TXN_OFFSET_COMMIT:
-    case KAFKA_END_TXN:
-        return transactions_handle(exchange);
-    case KAFKA_DESCRIBE_PRODUCERS:
-        return transactions_describe_producers(exchange);
-    case KAFKA_DESCRIBE_TRANSACTIONS:
-        return transactions_describe(exchange);
-    case KAFKA_LIST_TRANSACTIONS:
-        return transactions_list(exchange);
-    case KAFKA_FIND_COORDINATOR:
-        return broker_find_coordinator(exchange);
-    default: // all that is left is about groups
-        return coordinator_ask(exchange);
-    }
-}
-
-void broker_ask(struct broker *broker, struct broker_exchange *exchange, uint64_t now_ns)
-{
-    broker->now_ns = now_ns;
-    exchange->broker = broker;
-    memory_begin(exchange);
-    if (exchange->request.header.api != KAFKA_PRODUCE)
-        exchange->user->taken(exchange);
-    broker_handle(exchange);
-}
-
-void broker_cancel(struct broker_exchange *exchange)
-{
-    if (memory_cancel(exchange))
-        return broker_end_silently(exchange);
-    switch (exchange->request.header.api) {
-    case KAFKA_PRODUCE:
-        return broker_produce_cancel(exchange);
-    case KAFKA_FETCH:
-        return broker_fetch_cancel(exchange);
-    case KAFKA_LIST_OFFSETS:
-        return broker_list_offsets_cancel(exchange);
-    case KAFKA_CREATE_TOPICS:
-    case KAFKA_DELETE_TOPICS:
-    case KAFKA_CREATE_PARTITIONS:
-    case KAFKA_ALTER_CONFIGS:
-    case KAFKA_INCREMENTAL_ALTER_CONFIGS:
-    case KAFKA_DELETE_RECORDS:
-        return changes_cancel(exchange);
-    case KAFKA_INIT_PRODUCER_ID:
-    case KAFKA_ADD_PARTITIONS_TO_TXN:
-    case KAFKA_ADD_OFFSETS_TO_TXN:
-    case KAFKA_TXN_OFFSET_COMMIT:
-    case KAFKA_END_TXN:
-        return transactions_cancel(exchange);
-    default:
-        return coordinator_cancel(exchange);
-    }
-}
-
-void broker_end(struct broker_exchange *exchange)
-{
-    if (exchange->request.header.api == KAFKA_FETCH)
-        broker_fetch_end(exchange);
-    memory_end(exchange);
+    const struct transactions_figures transactions = transactions_figures(broker->transactions);
+    return (struct broker_figures){
+        .fetched_bytes = broker->data.fetched_bytes,
+        .withheld = broker->data.withheld,
+        .memory = broker->context->memory.bytes,
+        .waited = broker->context->memory.waited,
+        .groups = groups->groups,
+        .members = groups->members,
+        .rebalances = groups->rebalances,
+        .expired_members = groups->expired_members,
+        .open_transactions = transactions.open,
+        .committed_transactions = transactions.committed,
+        .aborted_transactions = transactions.aborted,
+        .expired_transactions = transactions.expired,
+        .aborted_ranges = isolation_aborted(broker->context->options.spool)->count,
+    };
 }

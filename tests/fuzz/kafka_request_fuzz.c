@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "storage/kafka/request/response.h"
+#include "storage/kafka/admin/admin.h"
 #include "storage/kafka/protocol/layout.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -100,12 +100,13 @@ static void answer_acls(const struct kafka_request *request, struct kafka_arena 
         {"app", .topics = {.read = patterns, .read_count = 3}},
         {"ops", .topics = {.admin = patterns, .admin_count = 2},
          .groups = {.describe = patterns, .describe_count = 3}}};
-    static const struct broker_user user = {.taken = ignore, .answered = ignore};
-    struct broker broker = {.policy = {.users = users, .user_count = 2}};
-    struct broker_exchange exchange = {.user = &user, .request = *request, .arena = arena};
-    broker_ask(&broker, &exchange, 0);
+    static const struct broker_user user = {.answered = ignore};
+    struct broker_context context = {.policy = {.users = users, .user_count = 2}};
+    struct broker_exchange exchange = {
+        .user = &user, .request = *request, .arena = arena, .broker = &context};
+    broker_describe_acls(&exchange);
     CHECK(!exchange.output.failed && exchange.output.piece_count == 1);
-    broker_end(&exchange);
+    memory_end(&exchange);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -2,7 +2,6 @@
 
 #include <stdlib.h>
 
-#include "storage/kafka/request/response.h"
 #include "storage/kafka/protocol/layout.h"
 #include "tests/test.h"
 

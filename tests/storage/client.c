@@ -5,8 +5,8 @@
 
 #include "base/check.h"
 #include "base/hash/crc32c.h"
-#include "storage/kafka/protocol/layout.h"
 #include "storage/kafka/data/intake.h"
+#include "storage/kafka/protocol/layout.h"
 
 #define ARENA_SIZE  32768u
 #define ANSWER_SIZE (8u << 20)

@@ -622,15 +622,17 @@ static void the_longest_timeout_also_limits_open_transactions(void **state)
 static void an_operator_aborts_only_an_open_transaction(void **state)
 {
     struct session session = open_session("one");
-    assert_int_equal(broker_abort_transaction(rig->broker, g, 0), ERROR_NOT_FOUND);
+    assert_int_equal(transactions_abort(broker_transactions(rig->broker), g, 0), ERROR_NOT_FOUND);
     write_record(&session, "a1");
     assert_int_equal(end(&session, true), 0);
-    assert_int_equal(broker_abort_transaction(rig->broker, session.name, 0), ERROR_EMPTY);
+    assert_int_equal(transactions_abort(broker_transactions(rig->broker), session.name, 0),
+                     ERROR_EMPTY);
     write_record(&session, "a2");
-    assert_int_equal(broker_abort_transaction(rig->broker, session.name, 0), ERROR_NONE);
-    assert_true(broker_is_aborting(rig->broker, session.name));
+    assert_int_equal(transactions_abort(broker_transactions(rig->broker), session.name, 0),
+                     ERROR_NONE);
+    assert_true(transactions_is_aborting(broker_transactions(rig->broker), session.name));
     pass(0);
-    assert_false(broker_is_aborting(rig->broker, session.name));
+    assert_false(transactions_is_aborting(broker_transactions(rig->broker), session.name));
     rig_restart(rig);
     assert_int_equal(end(&session, true), KAFKA_ERROR_PRODUCER_FENCED);
     assert_string_equal(fetch(1, 0), "a1 C !a2 A");

@@ -4,6 +4,7 @@
 
 #include "base/ipc/json_get.h"
 #include "dataplane/daemon/daemon.h"
+#include "storage/kafka/broker.h"
 #include "storage/kafka/groups/lag.h"
 
 struct listing {
@@ -44,7 +45,7 @@ static void list(void *context, const struct spool *spool)
     struct listing *listing = context;
     const struct lag_visitor visitor = {
         .partition = listing->id ? add_partition : NULL, .group = add_group, .context = listing};
-    broker_visit_lag(listing->broker, listing->id, &visitor);
+    coordinator_visit_lag(broker_coordinator(listing->broker), listing->id, &visitor);
 }
 
 void show_groups(void *context, const json_t *arguments, struct ipc_reply *reply)

@@ -4,6 +4,7 @@
 
 #include "base/ipc/json_get.h"
 #include "dataplane/daemon/daemon.h"
+#include "storage/kafka/broker.h"
 #include "storage/kafka/transactions/admin.h"
 
 struct listing {
@@ -40,7 +41,7 @@ static void list(void *context, const struct spool *spool)
 {
     struct listing *listing = context;
     const struct transaction_visitor visitor = {add_topic, add_transaction, listing};
-    broker_visit_transactions(listing->broker, &visitor);
+    transactions_visit(broker_transactions(listing->broker), &visitor);
 }
 
 void show_transactions(void *context, const json_t *arguments, struct ipc_reply *reply)

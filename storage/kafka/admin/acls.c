@@ -2,7 +2,7 @@
 // ResourcePatternFilter and AccessControlEntryFilter.
 #include <stdlib.h>
 
-#include "storage/kafka/request/response.h"
+#include "storage/kafka/admin/admin.h"
 
 // Kafka's ResourceType, PatternType, AclOperation and AclPermissionType. 0 is UNKNOWN in each.
 #define ANY                1

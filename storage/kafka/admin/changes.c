@@ -93,16 +93,14 @@ bool change_fits(struct change *change, const struct spool_topic *topic, int16_t
 
 static void deadline_passed(struct timer *timer, uint64_t now_ns, void *context)
 {
-    struct changes *changes =
-        (struct changes *)((uint8_t *)timer - offsetof(struct changes, deadline));
+    struct changes *changes = CONTAINER_OF(timer, struct changes, deadline);
     changes->late = true; // seen when the log next calls its waiters, within a second
 }
 
 static void start_items(struct spool_waiter *waiter, enum error error)
 {
-    struct changes *changes =
-        (struct changes *)((uint8_t *)waiter - offsetof(struct changes, room));
-    const struct broker *broker = changes->exchange->broker;
+    struct changes *changes = CONTAINER_OF(waiter, struct changes, room);
+    const struct broker_context *broker = changes->exchange->broker;
     for (; changes->next < changes->count; changes->next++) {
         struct change *change = &changes->items[changes->next];
         *change = (struct change){.waiter.done = changed, .changes = changes};

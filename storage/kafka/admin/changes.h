@@ -2,7 +2,7 @@
 // it must, and the response is sent when all of them are durable.
 #pragma once
 
-#include "storage/kafka/request/response.h"
+#include "storage/kafka/admin/admin.h"
 
 #define BROKER_NO_SUCH_TOPIC "Topic '%.*s' does not exist."
 
@@ -28,8 +28,9 @@ struct changes {
         struct kafka_incremental_alter_configs_response adjusted;
         struct kafka_delete_records_response trimmed;
     };
-    void *results;            // the response's array, by item; set by the handler
-    struct request_key *keys; // by item; the handler sets `name` and `number`
+    void *results;                   // the response's array, by item; set by the handler
+    struct request_key *keys;        // by item; the handler sets `name` and `number`
+    struct coordinator *coordinator; // set by DeleteTopics
     // Private:
     change_start *start;
     struct change *items;

@@ -139,7 +139,7 @@ static void describe_topic(struct listing *listing, const struct topic *topic)
 
 static void describe_numbers(struct listing *listing)
 {
-    const struct broker *broker = listing->exchange->broker;
+    const struct broker_context *broker = listing->exchange->broker;
     const struct groups_options *groups = &groups_options_default;
     const struct {
         const char *name;

@@ -1,5 +1,5 @@
 // DescribeLogDirs: the disk usage of partitions. The log counts as the broker's only directory.
-#include "storage/kafka/request/response.h"
+#include "storage/kafka/admin/admin.h"
 
 // Describes `count` partitions: those in `indices`, or the first ones if that is NULL. Partitions
 // that do not exist are left out, as in Kafka. Returns false if there is no memory.

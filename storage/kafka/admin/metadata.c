@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/log.h"
-#include "storage/kafka/request/response.h"
+#include "storage/kafka/admin/admin.h"
 
 #define ENDPOINT_BROKERS     1 // KIP-919
 #define ENDPOINT_CONTROLLERS 2
@@ -18,7 +18,7 @@ struct metadata {
     bool starves;                        // there was no memory for some of them
 };
 
-static const int32_t *only_node(const struct broker *broker)
+static const int32_t *only_node(const struct broker_context *broker)
 {
     return &broker->options.node;
 }
@@ -146,8 +146,7 @@ static void go_on(struct metadata *metadata)
 
 static void created(struct spool_waiter *waiter, enum error error)
 {
-    struct metadata *metadata =
-        (struct metadata *)((uint8_t *)waiter - offsetof(struct metadata, created));
+    struct metadata *metadata = CONTAINER_OF(waiter, struct metadata, created);
     if (error) {
         metadata->topics[metadata->answer.topics.count++].error_code = kafka_error_of(error);
         metadata->next++;

@@ -3,56 +3,9 @@
 #include "storage/kafka/admin/changes.h"
 #include "storage/kafka/admin/configs.h"
 
-#define NAME_SIZE_MAX   249u
 #define CONFIGS_VERSION 5 // CreateTopics returns the settings from this version on (KIP-525)
 
 #define DUPLICATE_TOPIC "The request names this topic more than once."
-
-bool broker_is_topic_name(struct span name)
-{
-    if (name.size == 0 || name.size > NAME_SIZE_MAX || span_equal(name, broker_text(".")) ||
-        span_equal(name, broker_text("..")))
-        return false;
-    for (size_t i = 0; i < name.size; i++) {
-        uint8_t c = name.data[i];
-        bool good = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-                    c == '.' || c == '_' || c == '-';
-        if (!good)
-            return false;
-    }
-    return true;
-}
-
-bool broker_is_internal(struct span topic)
-{
-    return span_equal(topic, broker_text(SPOOL_OFFSETS_TOPIC)) ||
-           span_equal(topic, broker_text(BROKER_DELAY_TOPIC));
-}
-
-struct spool_topic broker_new_topic(const struct spool_defaults *defaults, struct span name,
-                                    uint32_t partitions)
-{
-    struct spool_topic topic = {.name = name, .partitions = partitions};
-    struct topic_settings settings;
-    uint8_t unused[SPOOL_SETTINGS_MAX];
-    topic_settings_init(&settings);
-    topic_settings_inherit(&settings, defaults, NULL);
-    topic_settings_store(&settings, &topic, unused);
-    return topic;
-}
-
-struct spool_topic broker_topic_defaults(struct span name, uint32_t partitions)
-{
-    return broker_new_topic(&(struct spool_defaults){0}, name, partitions);
-}
-
-struct spool_topic broker_offsets_topic(void)
-{
-    struct spool_topic topic = broker_topic_defaults(broker_text(SPOOL_OFFSETS_TOPIC), 1);
-    topic.compacted = true;
-    topic.retention_ms = UINT64_MAX;
-    return topic;
-}
 
 // CreateTopics
 
@@ -254,10 +207,10 @@ static void delete_topic(struct change *change, uint32_t item)
     enum error error = spool_delete_topic(change_spool(change), result->name, &change->waiter);
     change_submit(change, error);
     if (!error)
-        coordinator_forget_topic(changes->exchange->broker, result->name);
+        coordinator_forget_topic(changes->coordinator, result->name);
 }
 
-void broker_delete_topics(struct broker_exchange *exchange)
+void broker_delete_topics(struct coordinator *coordinator, struct broker_exchange *exchange)
 {
     const struct kafka_delete_topics_request *request = exchange->request.delete_topics;
     uint32_t count = request->topics.count > 0 ? request->topics.count : request->topic_names.count;
@@ -265,6 +218,7 @@ void broker_delete_topics(struct broker_exchange *exchange)
     struct changes *changes = topics ? changes_create(exchange, count) : NULL;
     if (!changes)
         return broker_fail(exchange);
+    changes->coordinator = coordinator;
     changes->deleted.topics.items = changes->results = topics;
     changes->deleted.topics.count = count;
     for (uint32_t i = 0; i < count; i++) {

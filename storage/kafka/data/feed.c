@@ -4,7 +4,8 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "storage/kafka/request/response.h"
+#include "base/containers/container.h"
+#include "storage/kafka/topics/topics.h"
 
 #define TOPIC_NAME_MAX 249u
 
@@ -100,7 +101,7 @@ void feed_turn(struct feed *feed)
 
 static void go_on(struct spool_waiter *waiter, enum error error)
 {
-    struct feed *feed = (struct feed *)((uint8_t *)waiter - offsetof(struct feed, waiter));
+    struct feed *feed = CONTAINER_OF(waiter, struct feed, waiter);
     feed->waiting = false;
     feed_turn(feed); // hears of the error, too
 }

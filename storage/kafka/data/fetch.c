@@ -56,14 +56,14 @@ static void answer_throttled(struct broker_exchange *exchange)
 static void answer(struct fetch *fetch)
 {
     size_t pieces = 0;
-    struct broker *broker = fetch->exchange->broker;
+    struct broker_context *broker = fetch->exchange->broker;
     timer_cancel(broker->options.timers, &fetch->patience);
     if (find_allowance(fetch->exchange) == 0) { // other connections have used the quota meanwhile
         broker_fetch_end(fetch->exchange);
         return answer_throttled(fetch->exchange);
     }
     apply_limits(fetch);
-    broker->figures.fetched_bytes += fetch->bytes;
+    fetch->data->fetched_bytes += fetch->bytes;
     fetch->answer.throttle_time_ms = broker_charge(fetch->exchange, QUOTA_FETCH, fetch->bytes);
     for (uint32_t i = 0; i < fetch->answer.topics.count; i++) {
         const struct kafka_fetch_response_topic *topic = &fetch->answer.topics.items[i];
@@ -76,7 +76,7 @@ static void answer(struct fetch *fetch)
         spool_unwatch(&part->watch);
         fetch_collect(part);
         if (fetch->exchange->is_local)
-            fetch_check(fetch->exchange, part->answer, &part->replacement, &budget);
+            fetch_check(fetch->data, fetch->exchange, part->answer, &part->replacement, &budget);
         pieces += 2 * part->answer->records.count;
     }
     broker_answer(fetch->exchange, &fetch->answer, pieces);
@@ -93,7 +93,7 @@ static void add_changed(struct part *part)
 
 static void watched(struct spool_watch *watch)
 {
-    struct part *part = (struct part *)((uint8_t *)watch - offsetof(struct part, watch));
+    struct part *part = CONTAINER_OF(watch, struct part, watch);
     add_changed(part);
     if (part->fetch->under_way == 0)
         look(part->fetch);
@@ -121,7 +121,7 @@ static void judge(struct fetch *fetch)
     if (ends && !fetch->let_go)
         return answer(fetch);
     let_go(fetch);
-    const struct broker *broker = fetch->exchange->broker;
+    const struct broker_context *broker = fetch->exchange->broker;
     uint64_t retry_ns = broker_quota_now_ns(broker) + WITHHELD_WAIT_NS;
     if (!ends && fetch->backlogs > 0 && retry_ns < fetch->deadline_ns) {
         fetch->deadline_ns = retry_ns;
@@ -137,7 +137,7 @@ static void judge(struct fetch *fetch)
 
 static void out_of_patience(struct timer *timer, uint64_t now_ns, void *context)
 {
-    struct fetch *fetch = (struct fetch *)((uint8_t *)timer - offsetof(struct fetch, patience));
+    struct fetch *fetch = CONTAINER_OF(timer, struct fetch, patience);
     fetch->in_time = false;
     if (fetch->under_way == 0)
         judge(fetch);
@@ -303,7 +303,7 @@ static void refuse_session(struct broker_exchange *exchange)
     broker_answer(exchange, &refusal, 0);
 }
 
-void broker_fetch(struct broker_exchange *exchange)
+void broker_fetch(struct broker_data *data, struct broker_exchange *exchange)
 {
     if (exchange->request.fetch->session_epoch > 0)
         return refuse_session(exchange);
@@ -316,7 +316,8 @@ void broker_fetch(struct broker_exchange *exchange)
         return broker_fail(exchange);
     fetch->exchange = exchange;
     fetch->reads_ended = judge;
-    fetch->lending = exchange->broker->lending;
+    fetch->data = data;
+    fetch->lending = data->lending;
     fetch->bytes_max = find_most(fetch);
     if (!prepare(fetch))
         return broker_fail(exchange);

@@ -6,7 +6,7 @@
 // only at its head.
 #include <stdlib.h>
 
-#include "storage/kafka/request/response.h"
+#include "storage/kafka/data/fetch_priv.h"
 #include "storage/log/isolation.h"
 #include "storage/record/marker.h"
 

@@ -5,19 +5,20 @@
 // weirctl gets placeholders instead of such a batch.
 #include "base/check.h"
 #include "base/wire/record_placeholder.h"
-#include "storage/kafka/request/response.h"
+#include "storage/kafka/data/fetch_priv.h"
 #include "storage/record/batch_builder.h"
 
 #define PLACEHOLDERS_MAX     256 // of one batch, which can claim millions of records
 #define PLACEHOLDER_SIZE_MAX 40u // bytes
 
 // Returns true if the batch is known to be malformed. It is not if there is no memory to find out.
-static bool is_malformed(struct broker *broker, const struct batch *batch, int64_t *budget)
+static bool is_malformed(struct broker_data *data, const struct batch *batch, int64_t *budget)
 {
     struct record_reader reader;
     struct record record;
     struct extent *extent = NULL;
-    enum error error = broker_unpack(broker, batch, broker_unpacked_max(broker), &reader, &extent);
+    enum error error =
+        broker_unpack(data, batch, broker_unpacked_max(data->broker), &reader, &extent);
     *budget = error ? 0 : *budget - (int64_t)cursor_left(&reader.cursor);
     while (!error)
         error = record_next(&reader, &record);
@@ -62,7 +63,7 @@ static struct span write_placeholders(struct broker_exchange *exchange, const st
 
 // Returns the size of the batches at the start of `piece` that may be sent. `malformed` gets the
 // batch after them if that is malformed.
-static size_t check_piece(struct broker *broker, struct span piece, int64_t *budget,
+static size_t check_piece(struct broker_data *data, struct span piece, int64_t *budget,
                           struct batch *malformed)
 {
     struct cursor cursor = cursor_of(piece);
@@ -71,7 +72,7 @@ static size_t check_piece(struct broker *broker, struct span piece, int64_t *bud
         if (batch_compression(&batch) == COMPRESSION_NONE)
             continue;
         if (*budget > 0) {
-            if (!is_malformed(broker, &batch, budget))
+            if (!is_malformed(data, &batch, budget))
                 continue;
             *malformed = batch;
         }
@@ -80,13 +81,14 @@ static size_t check_piece(struct broker *broker, struct span piece, int64_t *bud
     return piece.size;
 }
 
-void fetch_check(struct broker_exchange *exchange, struct kafka_fetch_response_partition *answer,
-                 struct span *replacement, int64_t *budget)
+void fetch_check(struct broker_data *data, struct broker_exchange *exchange,
+                 struct kafka_fetch_response_partition *answer, struct span *replacement,
+                 int64_t *budget)
 {
     const struct span *pieces = answer->records.items;
     for (uint32_t i = 0; i < answer->records.count; i++) {
         struct batch malformed = {.bytes.size = 0};
-        size_t size = check_piece(exchange->broker, pieces[i], budget, &malformed);
+        size_t size = check_piece(data, pieces[i], budget, &malformed);
         if (size == pieces[i].size)
             continue;
         answer->records.count = i;

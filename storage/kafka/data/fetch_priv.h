@@ -2,7 +2,14 @@
 // records.
 #pragma once
 
-#include "storage/kafka/request/response.h"
+#include "storage/kafka/data/data_priv.h"
+
+// Memory for a partition's list of aborted transactions, which is used again by later reads.
+struct aborted_list {
+    struct kafka_fetch_aborted_transaction *items;
+    uint32_t capacity;
+    uint32_t count, unended; // the last `unended` items have no marker so far
+};
 
 // One of the consecutive reads of a partition.
 struct part_read {
@@ -34,7 +41,8 @@ struct part {
 
 struct fetch {
     struct broker_exchange *exchange;
-    struct lending *lending; // the broker's, which may be gone before
+    struct broker_data *data;
+    struct lending *lending; // that of `data`, which may be gone before
     struct kafka_fetch_response answer;
     void (*reads_ended)(struct fetch *fetch);
     struct part **parts; // in the order in which they are served
@@ -67,3 +75,16 @@ void fetch_collect(struct part *part);
 
 // Releases the part's records. They still count in `bytes`.
 void fetch_release(struct part *part);
+
+// Ends a partition's records before a malformed batch, or replaces that batch if it is the first.
+// They also end when `*budget` bytes have been decompressed. `answer` may borrow `replacement`.
+void fetch_check(struct broker_data *data, struct broker_exchange *exchange,
+                 struct kafka_fetch_response_partition *answer, struct span *replacement,
+                 int64_t *budget);
+
+// Adds the aborted transactions of a read that has just ended. Returns false without memory.
+bool fetch_list_aborted(struct broker_exchange *exchange, const struct spool_read *read,
+                        struct aborted_list *list);
+
+// Lends the complete list to the response. NULL is an empty list.
+void fetch_report_aborted(struct aborted_list *list, struct kafka_fetch_response_partition *answer);

@@ -129,7 +129,7 @@ static void end_read(struct part *part, enum error error)
     if (reads_committed(fetch) && !isolate(part))
         spool_read_end(read);
     if (!lending_begin(fetch->lending, read) && part->bytes == 0)
-        fetch->exchange->broker->figures.withheld++;
+        fetch->data->withheld++;
     if (read->count > 0)
         advance(part);
 }

@@ -2,7 +2,7 @@
 // their consumers take them. Many may have the same of it, which counts once.
 #include <stdlib.h>
 
-#include "storage/kafka/request/response.h"
+#include "storage/kafka/data/data_priv.h"
 
 #define CHUNK (256u << 10) // of some of a run of small batches, all is kept
 #define SHARE 4u           // of the memory answers may keep one part of so many

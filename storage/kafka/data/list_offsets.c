@@ -1,6 +1,6 @@
 // Where a partition begins and ends: ListOffsets, OffsetForLeaderEpoch. There has never been
 // another leader: all is of epoch 0.
-#include "storage/kafka/request/response.h"
+#include "storage/kafka/data/data.h"
 
 // Special timestamps.
 #define LATEST         (-1)
@@ -194,8 +194,7 @@ static bool prepare(struct listing *listing)
 // A search by time reads and decompresses records: others have their turn before the next one.
 static void go_on(struct timer *timer, uint64_t now_ns, void *context)
 {
-    struct listing *listing =
-        (struct listing *)((uint8_t *)timer - offsetof(struct listing, pause));
+    struct listing *listing = CONTAINER_OF(timer, struct listing, pause);
     while (listing->next < listing->count) {
         uint32_t at = listing->next++;
         if (list_partition(&listing->parts[at], &listing->keys[at]) &&

@@ -1,4 +1,5 @@
 kafka_sources += files(
+  'data.c',
   'feed.c',
   'fetch.c',
   'fetch_aborted.c',

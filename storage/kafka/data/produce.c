@@ -1,5 +1,7 @@
 // Produce: every partition's records are appended, and the answer goes when all of them last.
+#include "storage/kafka/data/data_priv.h"
 #include "storage/kafka/data/intake.h"
+#include "storage/kafka/topics/topics.h"
 #include "storage/kafka/transactions/transactions.h"
 
 #define ZSTD_VERSION    7     // the first version that may carry zstd (KIP-110)
@@ -18,6 +20,7 @@ struct part {
 };
 
 struct produce {
+    struct broker_data *data;
     struct broker_exchange *exchange;
     struct spool_waiter waiting; // for room
     struct kafka_produce_response answer;
@@ -98,7 +101,7 @@ static bool read_batch(struct part *part, struct batch *batch)
     struct cursor cursor = cursor_of(records_of(part));
     enum batch_verdict verdict = batch_read_produced(&cursor, batch);
     if (verdict == BATCH_OLD_FORMAT)
-        produce_log_old_format(part->produce->exchange);
+        produce_log_old_format(part->produce->data, part->produce->exchange);
     if (verdict == BATCH_END || (verdict == BATCH_OK && cursor_left(&cursor) > 0))
         set_error(part, KAFKA_ERROR_INVALID_RECORD,
                   "A Produce request must have exactly one record batch for each partition.");
@@ -135,12 +138,13 @@ static enum error append(struct part *part)
     if (part->answer->error_code || !read_batch(part, &batch))
         return ERROR_NONE;
     const struct spool_topic topic = spool_topic_view(spool_find_topic(spool, part->topic->name));
-    enum error error = produce_check(exchange, &topic, &batch, part->answer);
+    enum error error = produce_check(produce->data, exchange, &topic, &batch, part->answer);
     if (error || part->answer->error_code)
         return error;
     struct transaction_partition *joined = NULL;
     if (batch.attributes & BATCH_TRANSACTIONAL)
-        error = transactions_admit(exchange, &topic, &batch, part->answer, &joined);
+        error = transactions_admit(produce->data->transactions, exchange, &topic, &batch,
+                                   part->answer, &joined);
     if (error || part->answer->error_code)
         return error;
     uint64_t before = spool_offsets(partition).appended;
@@ -175,15 +179,14 @@ static void note_refused(struct part *part)
 
 static void out_of_patience(struct timer *timer, uint64_t now_ns, void *context)
 {
-    struct produce *produce =
-        (struct produce *)((uint8_t *)timer - offsetof(struct produce, patience));
+    struct produce *produce = CONTAINER_OF(timer, struct produce, patience);
     produce->late = true; // seen when the log has it look again
 }
 
 static void wait_for_room(struct produce *produce)
 {
     struct broker_exchange *exchange = produce->exchange;
-    const struct broker *broker = exchange->broker;
+    const struct broker_context *broker = exchange->broker;
     int32_t patience_ms = exchange->request.produce->timeout_ms;
     if (patience_ms < 0 || patience_ms > PATIENCE_MS_MAX)
         patience_ms = PATIENCE_MS_MAX;
@@ -195,8 +198,7 @@ static void wait_for_room(struct produce *produce)
 
 static void go_on(struct spool_waiter *waiter, enum error error)
 {
-    struct produce *produce =
-        (struct produce *)((uint8_t *)waiter - offsetof(struct produce, waiting));
+    struct produce *produce = CONTAINER_OF(waiter, struct produce, waiting);
     struct broker_exchange *exchange = produce->exchange;
     while (produce->next < produce->count) {
         struct part *part = &produce->parts[produce->next];
@@ -273,12 +275,13 @@ static void refuse(struct produce *produce, int16_t error, const char *message)
     produce->next = produce->count;
 }
 
-void broker_produce(struct broker_exchange *exchange)
+void broker_produce(struct broker_data *data, struct broker_exchange *exchange)
 {
     struct produce *produce = broker_take(exchange, sizeof(*produce));
     const struct kafka_produce_request *request = exchange->request.produce;
     if (!produce)
         return broker_fail(exchange);
+    produce->data = data;
     produce->exchange = exchange;
     produce->waiting.done = go_on;
     timer_init(&produce->patience, out_of_patience);

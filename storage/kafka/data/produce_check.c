@@ -9,13 +9,8 @@
 
 #include "base/hash/crc32c.h"
 #include "base/log.h"
-#include "storage/kafka/request/response.h"
+#include "storage/kafka/data/data_priv.h"
 #include "storage/kafka/topics/topic_config.h"
-#include "storage/record/record.h"
-
-#define UNPACKED_SIZE_MIN (256u << 10) // bytes of the first attempt to decompress
-#define UNPACKED_GROWTH   4u
-#define UNPACKED_SHARE    8u // of the log's memory, the most that one batch may need
 
 // Bad records that a response names for one batch. A response that has taken NAMING_BYTES_MAX names
 // only the first of each further batch.
@@ -34,7 +29,7 @@ static int64_t time_limit_ms(const struct topic_settings *settings, enum topic_k
         ->values[topic_settings_has(settings, key) ? key : TOPIC_TIMESTAMP_DIFFERENCE_MAX_MS];
 }
 
-static struct rules rules_of(const struct broker *broker, const struct spool_topic *topic)
+static struct rules rules_of(const struct broker_context *broker, const struct spool_topic *topic)
 {
     struct rules rules = {.needs_keys = topic->compacted};
     const struct broker_record_rules *further = &broker->options.record_rules;
@@ -62,7 +57,7 @@ static bool is_mistimed(const struct rules *rules, const struct record *record)
 }
 
 // Returns why the record is invalid apart from its timestamp (static storage), or NULL.
-static const char *find_problem(const struct broker *broker, const struct rules *rules,
+static const char *find_problem(const struct broker_context *broker, const struct rules *rules,
                                 const struct record *record)
 {
     const struct broker_record_rules *further = &broker->options.record_rules;
@@ -123,35 +118,9 @@ static void check_each(struct broker_exchange *exchange, struct record_reader *r
                                   bad, items->batch_index, BROKER_QUOTED(items->error_message));
 }
 
-uint64_t broker_unpacked_max(const struct broker *broker)
-{
-    uint64_t share = spool_memory(broker->options.spool).size / UNPACKED_SHARE;
-    return MIN(share, COMPRESSION_BYTES_MAX);
-}
-
-enum error broker_unpack(struct broker *broker, const struct batch *batch, uint64_t size_max,
-                         struct record_reader *reader, struct extent **extent)
-{
-    struct spool *spool = broker->options.spool;
-    uint64_t size = batch->bytes.size * UNPACKED_GROWTH + UNPACKED_SIZE_MIN;
-    enum error error = broker->compressor ? ERROR_NONE : compressor_create(&broker->compressor);
-    for (; !error; size *= UNPACKED_GROWTH) {
-        uint8_t *memory;
-        size = MIN(size, size_max);
-        *extent = spool_reserve(spool, (uint32_t)size, &memory);
-        if (!*extent)
-            return ERROR_FULL;
-        error = record_reader_init(reader, batch, broker->compressor, memory, size);
-        if (error != ERROR_TOO_LARGE || size == size_max)
-            break;
-        spool_release(*extent);
-        error = ERROR_NONE;
-    }
-    return error;
-}
-
-enum error produce_check(struct broker_exchange *exchange, const struct spool_topic *topic,
-                         const struct batch *batch, struct kafka_produce_response_partition *answer)
+enum error produce_check(struct broker_data *data, struct broker_exchange *exchange,
+                         const struct spool_topic *topic, const struct batch *batch,
+                         struct kafka_produce_response_partition *answer)
 {
     const struct rules rules = rules_of(exchange->broker, topic);
     struct record_reader reader;
@@ -169,9 +138,8 @@ enum error produce_check(struct broker_exchange *exchange, const struct spool_to
     uint64_t size_max = broker_unpacked_max(exchange->broker);
     if (rules.further && size_max > BROKER_RULE_UNPACKED_MAX)
         size_max = BROKER_RULE_UNPACKED_MAX;
-    enum error error = compressed
-                           ? broker_unpack(exchange->broker, batch, size_max, &reader, &extent)
-                           : record_reader_init(&reader, batch, NULL, NULL, 0);
+    enum error error = compressed ? broker_unpack(data, batch, size_max, &reader, &extent)
+                                  : record_reader_init(&reader, batch, NULL, NULL, 0);
     if (!error)
         check_each(exchange, &reader, &rules, answer);
     if (extent)
@@ -191,14 +159,14 @@ enum error produce_check(struct broker_exchange *exchange, const struct spool_to
     return ERROR_NONE;
 }
 
-void produce_log_old_format(const struct broker_exchange *exchange)
+void produce_log_old_format(struct broker_data *data, const struct broker_exchange *exchange)
 {
     static struct log_limit limit = LOG_LIMIT(20, 60ull * NANOSECONDS_PER_SECOND);
     char host[256], id[256];
     snprintf(host, sizeof(host), "%.*s", BROKER_QUOTED(exchange->client_host));
     snprintf(id, sizeof(id), "%.*s", BROKER_QUOTED(exchange->request.header.client_id));
     uint32_t hash = crc32c(crc32c(1, broker_text(host)), broker_text(id));
-    uint32_t *logged = &exchange->broker->old_clients[hash % BROKER_OLD_CLIENTS];
+    uint32_t *logged = &data->old_clients[hash % BROKER_OLD_CLIENTS];
     if (*logged != hash)
         log_limited(&limit, LOG_WARNING, "Kafka records refused: old message format",
                     LOG_STRING("client", host), LOG_STRING("client_id", id),

@@ -1,14 +1,11 @@
-// Consumer groups between the broker and the log: requests go to their coordinator (groups.h), and
-// what it wants to be known after a restart goes to the topic `__consumer_offsets`, from which it
-// is loaded at start.
+#include "storage/kafka/groups/coordinator.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/check.h"
 #include "base/hash/random.h"
-#include "storage/kafka/request/response.h"
-#include "storage/kafka/groups/groups.h"
-#include "storage/kafka/transactions/transactions.h"
+#include "storage/kafka/topics/topics.h"
 #include "storage/record/batch_builder.h"
 
 #define BATCH_ROOM_LEAST 1024u // bytes, beside keys and values
@@ -25,6 +22,7 @@ static const struct span topic_name = {(const uint8_t *)SPOOL_OFFSETS_TOPIC,
 // A request on its way through the coordinator.
 struct question {
     struct groups_waiter waiter; // first
+    struct coordinator *coordinator;
     struct broker_exchange *exchange;
     struct question *next;  // answered and not told yet, or deferred
     struct question **link; // while it is deferred, else NULL
@@ -42,7 +40,7 @@ struct storing {
 };
 
 struct coordinator {
-    struct broker *broker;
+    struct broker_context *broker;
     struct groups *groups;
     struct timer timer;
     struct question *answered;
@@ -109,16 +107,14 @@ static void stored(struct spool_append *append, enum error error)
 
 static void room_made(struct spool_waiter *waiter, enum error error)
 {
-    struct coordinator *coordinator =
-        (struct coordinator *)((uint8_t *)waiter - offsetof(struct coordinator, room));
+    struct coordinator *coordinator = CONTAINER_OF(waiter, struct coordinator, room);
     coordinator->waits_for_room = false;
     go_on(coordinator);
 }
 
 static void topic_created(struct spool_waiter *waiter, enum error error)
 {
-    struct coordinator *coordinator =
-        (struct coordinator *)((uint8_t *)waiter - offsetof(struct coordinator, created));
+    struct coordinator *coordinator = CONTAINER_OF(waiter, struct coordinator, created);
     coordinator->creating = false;
     go_on(coordinator);
 }
@@ -126,7 +122,7 @@ static void topic_created(struct spool_waiter *waiter, enum error error)
 // The topic's only partition; NULL: it is being made, or `error` says why it is not.
 static struct partition *find_partition(struct coordinator *coordinator, enum error *error)
 {
-    struct spool *spool = coordinator->broker->options.spool;
+    struct spool *spool = coordinator_spool(coordinator);
     struct partition *partition = spool_partition(spool, topic_name, 0);
     if (partition || coordinator->creating)
         return coordinator->creating ? NULL : partition;
@@ -140,7 +136,7 @@ static struct partition *find_partition(struct coordinator *coordinator, enum er
 // Appends what waits, in order. What cannot be appended at all fails.
 static void append_waiting(struct coordinator *coordinator)
 {
-    struct spool *spool = coordinator->broker->options.spool;
+    struct spool *spool = coordinator_spool(coordinator);
     struct storing *storing;
     while ((storing = coordinator->waiting) && !coordinator->waits_for_room) {
         enum error error = ERROR_DEVICE;
@@ -230,8 +226,7 @@ static void go_on(struct coordinator *coordinator)
 
 static void expired(struct timer *timer, uint64_t now_ns, void *context)
 {
-    struct coordinator *coordinator =
-        (struct coordinator *)((uint8_t *)timer - offsetof(struct coordinator, timer));
+    struct coordinator *coordinator = CONTAINER_OF(timer, struct coordinator, timer);
     coordinator->broker->now_ns = now_ns;
     groups_expire(coordinator->groups, broker_now(coordinator->broker));
     go_on(coordinator);
@@ -241,7 +236,7 @@ static void expired(struct timer *timer, uint64_t now_ns, void *context)
 static void answered(struct groups_waiter *waiter, union kafka_response response)
 {
     struct question *question = (struct question *)waiter;
-    struct coordinator *coordinator = question->exchange->broker->coordinator;
+    struct coordinator *coordinator = question->coordinator;
     if (response.produce)
         broker_write(question->exchange, response, 0);
     else
@@ -250,14 +245,14 @@ static void answered(struct groups_waiter *waiter, union kafka_response response
     coordinator->answered = question;
 }
 
-void coordinator_ask(struct broker_exchange *exchange)
+void coordinator_ask(struct coordinator *coordinator, struct broker_exchange *exchange)
 {
-    struct coordinator *coordinator = exchange->broker->coordinator;
     struct question *question = broker_take(exchange, sizeof(*question));
     if (!question)
         return broker_fail(exchange);
     question->waiter.answer = answered;
     question->waiter.principal = exchange->principal;
+    question->coordinator = coordinator;
     question->exchange = exchange;
     exchange->state = question;
     take_writes(coordinator); // within go_on(), an earlier request may have left some
@@ -276,7 +271,7 @@ void coordinator_cancel(struct broker_exchange *exchange)
     if (!question || exchange->output.piece_count > 0 || exchange->output.failed)
         return; // it is about to be told
     if (question->link)
-        undefer(exchange->broker->coordinator, question);
+        undefer(question->coordinator, question);
     groups_cancel(&question->waiter);
     exchange->state = NULL;
     broker_end_silently(exchange);
@@ -287,79 +282,29 @@ struct groups *coordinator_groups(const struct coordinator *coordinator)
     return coordinator->groups;
 }
 
-void coordinator_forget_topic(struct broker *broker, struct span topic)
+struct spool *coordinator_spool(const struct coordinator *coordinator)
 {
-    groups_forget_topic(broker->coordinator->groups, broker_now(broker), topic);
-    go_on(broker->coordinator);
+    return coordinator->broker->options.spool;
 }
 
-struct loading {
-    struct spool_read read; // first
-    enum error error;
-};
-
-static void read_done(struct spool_read *read, enum error error)
+void coordinator_forget_topic(struct coordinator *coordinator, struct span topic)
 {
-    ((struct loading *)read)->error = error;
-}
-
-// Returns the offset behind the records, or 0 where there are none.
-static uint64_t load_records(struct coordinator *coordinator, const struct spool_read *read)
-{
-    uint64_t next = 0;
-    for (uint32_t i = 0; i < read->count; i++) {
-        struct cursor cursor = cursor_of(read->pieces[i]);
-        struct record_reader reader;
-        struct record record;
-        struct batch batch;
-        while (batch_read(&cursor, &batch) == BATCH_OK) {
-            next = (uint64_t)batch_next_offset(&batch);
-            if (record_reader_init(&reader, &batch, NULL, NULL, 0))
-                continue; // none of ours: those are not compressed
-            while (record_next(&reader, &record) == ERROR_NONE)
-                if (!transactions_load(coordinator->broker->transactions, record.key, record.value))
-                    groups_load(coordinator->groups, record.key, record.value);
-        }
-    }
-    return next;
-}
-
-// What cannot be read just now is not forgotten: then there is no broker.
-static enum error load(struct coordinator *coordinator)
-{
-    struct spool *spool = coordinator->broker->options.spool;
-    struct partition *partition = spool_partition(spool, topic_name, 0);
-    if (!partition)
-        return ERROR_NONE;
-    struct spool_offsets offsets = spool_offsets(partition);
-    for (uint64_t offset = offsets.first; offset < offsets.next;) {
-        struct loading loading = {.read.done = read_done};
-        if (!spool_read(spool, partition, offset, 1u << 20, &loading.read, &loading.error))
-            while (loading.read.under_way)
-                spool_wait(spool);
-        if (loading.error)
-            return loading.error;
-        uint64_t next = load_records(coordinator, &loading.read);
-        spool_read_end(&loading.read);
-        if (next <= offset)
-            break;
-        offset = next;
-    }
-    return ERROR_NONE;
+    groups_forget_topic(coordinator->groups, broker_now(coordinator->broker), topic);
+    go_on(coordinator);
 }
 
 static bool has_partition(void *context, struct span topic, int32_t index)
 {
-    const struct broker *broker = context;
+    const struct broker_context *broker = context;
     return index >= 0 && spool_partition(broker->options.spool, topic, (uint32_t)index);
 }
 
-enum error coordinator_create(struct broker *broker)
+struct coordinator *coordinator_create(struct broker_context *broker)
 {
     struct coordinator *made = calloc(1, sizeof(*made));
     struct groups_options options = groups_options_default;
     if (!made)
-        return ERROR_NO_MEMORY;
+        return NULL;
     random_os_bytes(&options.seed, sizeof(options.seed));
     random_os_bytes(&options.key, sizeof(options.key));
     options.has_partition = has_partition;
@@ -368,22 +313,21 @@ enum error coordinator_create(struct broker *broker)
     made->waiting_end = &made->waiting;
     made->deferred_end = &made->deferred;
     timer_init(&made->timer, expired);
-    enum error error = groups_create(&options, broker_now(broker), &made->groups);
-    if (error) {
-        free(made);
-        return error;
-    }
-    broker->coordinator = made;
-    error = load(made);
-    if (error)
-        return error; // the broker destroys the coordinator
+    if (!groups_create(&options, broker_now(broker), &made->groups))
+        return made;
+    free(made);
+    return NULL;
+}
+
+void coordinator_start(struct coordinator *coordinator)
+{
+    const struct broker_context *broker = coordinator->broker;
     const uint64_t now_ms = (uint64_t)broker_unix_ms(broker);
-    if (spool_aging_time_ms(broker->options.spool, now_ms, (uint64_t)options.offset_retention_ms) <
-        now_ms)
-        groups_restart_retention(made->groups, (int64_t)now_ms);
-    groups_start(made->groups, broker_now(broker));
-    go_on(made);
-    return ERROR_NONE;
+    const uint64_t retention_ms = (uint64_t)groups_options_default.offset_retention_ms;
+    if (spool_aging_time_ms(broker->options.spool, now_ms, retention_ms) < now_ms)
+        groups_restart_retention(coordinator->groups, (int64_t)now_ms);
+    groups_start(coordinator->groups, broker_now(broker));
+    go_on(coordinator);
 }
 
 void coordinator_destroy(struct coordinator *coordinator)

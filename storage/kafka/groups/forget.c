@@ -301,7 +301,7 @@ void group_sweep_later(struct groups *groups, struct group *group)
 void group_sweep_due(struct timer *timer, uint64_t now_ns, void *context)
 {
     struct groups *groups = context;
-    struct group *group = (struct group *)((uint8_t *)timer - offsetof(struct group, sweep));
+    struct group *group = CONTAINER_OF(timer, struct group, sweep);
     group_sweep_later(groups, group);
     if (group->state == GROUP_DEAD || group->changes > 0)
         return;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/containers/container.h"
 #include "base/containers/timer.h"
 #include "base/hash/random.h"
 #include "base/os/clock.h"

@@ -1,6 +1,6 @@
 #include "storage/kafka/groups/lag.h"
 
-#include "storage/kafka/request/response.h"
+#include "storage/kafka/groups/coordinator.h"
 #include "storage/kafka/groups/groups_priv.h"
 
 static uint64_t visit_topic(const struct spool *spool, const struct group_topic *topic,
@@ -45,11 +45,11 @@ static void visit_group(const struct spool *spool, const struct group *group,
         visitor->group(visitor->context, &item);
 }
 
-void broker_visit_lag(const struct broker *broker, const struct span *id,
-                      const struct lag_visitor *visitor)
+void coordinator_visit_lag(const struct coordinator *coordinator, const struct span *id,
+                           const struct lag_visitor *visitor)
 {
-    const struct groups *groups = coordinator_groups(broker->coordinator);
+    const struct groups *groups = coordinator_groups(coordinator);
     for (const struct group *group = id ? group_find(groups, *id) : groups->first; group;
          group = id ? NULL : group->next)
-        visit_group(broker->options.spool, group, visitor);
+        visit_group(coordinator_spool(coordinator), group, visitor);
 }

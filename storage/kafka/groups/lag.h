@@ -3,7 +3,9 @@
 // retention has deleted do not count. Runs on the broker's thread.
 #pragma once
 
-#include "storage/kafka/broker.h"
+#include "base/bytes/span.h"
+
+struct coordinator;
 
 // All spans are borrowed for the duration of a callback.
 struct lag_partition {
@@ -29,5 +31,5 @@ struct lag_visitor {
 };
 
 // Visits the group `id`, or all groups if `id` is NULL.
-void broker_visit_lag(const struct broker *broker, const struct span *id,
-                      const struct lag_visitor *visitor);
+void coordinator_visit_lag(const struct coordinator *coordinator, const struct span *id,
+                           const struct lag_visitor *visitor);

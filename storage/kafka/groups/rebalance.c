@@ -197,7 +197,7 @@ static void expire_syncing(struct groups *groups, struct group *group)
 void group_rebalance_due(struct timer *timer, uint64_t now_ns, void *context)
 {
     struct groups *groups = context;
-    struct group *group = (struct group *)((uint8_t *)timer - offsetof(struct group, rebalance));
+    struct group *group = CONTAINER_OF(timer, struct group, rebalance);
     if (group->state != GROUP_PREPARING_REBALANCE)
         expire_syncing(groups, group);
     else if (!delay_more(groups, group))
@@ -208,7 +208,7 @@ void group_rebalance_due(struct timer *timer, uint64_t now_ns, void *context)
 void group_session_due(struct timer *timer, uint64_t now_ns, void *context)
 {
     struct groups *groups = context;
-    struct member *member = (struct member *)((uint8_t *)timer - offsetof(struct member, session));
+    struct member *member = CONTAINER_OF(timer, struct member, session);
     if (member->joining || member->syncing) {
         group_member_heard(groups, member);
         return;

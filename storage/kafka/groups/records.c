@@ -2,8 +2,8 @@
 // of messages_group_records.def. Of a key, the version tells what it is of.
 #include <stdlib.h>
 
-#include "storage/kafka/protocol/layout.h"
 #include "storage/kafka/groups/groups_priv.h"
+#include "storage/kafka/protocol/layout.h"
 
 #define OFFSET_KEY_VERSION   1
 #define OFFSET_VALUE_VERSION 3

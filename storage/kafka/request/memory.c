@@ -14,23 +14,23 @@ struct memory_piece {
 
 static void *add_piece(struct broker_exchange *exchange, size_t size, uint64_t limit)
 {
-    struct broker *broker = exchange->broker;
+    struct broker_context *broker = exchange->broker;
     if (size > BROKER_MEMORY_MAX - exchange->more_size)
         return NULL;
-    bool starves = broker->figures.memory + size > limit;
+    bool starves = broker->memory.bytes + size > limit;
     struct memory_piece *piece = starves ? NULL : calloc(1, sizeof(*piece) + size);
     exchange->starves |= starves;
     if (!piece)
         return NULL;
     exchange->more_size += (uint32_t)size;
-    broker->figures.memory += size;
+    broker->memory.bytes += size;
     piece->size = (uint32_t)size;
     piece->next = exchange->more;
     exchange->more = piece;
     return piece->bytes;
 }
 
-void *broker_lend(struct broker *broker, struct broker_exchange *exchange, size_t size)
+void *memory_lend(struct broker_context *broker, struct broker_exchange *exchange, size_t size)
 {
     exchange->broker = broker;
     return add_piece(exchange, size, BROKER_MEMORY_ALL / 2);
@@ -69,7 +69,7 @@ static void give_back(struct broker_exchange *exchange, const struct memory_piec
         struct memory_piece *piece = exchange->more;
         exchange->more = piece->next;
         exchange->more_size -= piece->size;
-        exchange->broker->figures.memory -= piece->size;
+        exchange->broker->memory.bytes -= piece->size;
         free(piece);
     }
 }
@@ -83,19 +83,19 @@ void memory_begin(struct broker_exchange *exchange)
     exchange->unused = exchange->arena;
 }
 
-static void explain(const struct broker *broker)
+static void explain(const struct broker_context *broker)
 {
     static struct log_limit limit = LOG_LIMIT(1, 60ull * NANOSECONDS_PER_SECOND);
     log_limited(&limit, LOG_WARNING, "Kafka requests are delayed: response memory is exhausted",
-                LOG_UINT("bytes", broker->figures.memory),
+                LOG_UINT("bytes", broker->memory.bytes),
                 LOG_STRING("remedy", "configure clients to request fewer partitions at once"));
 }
 
 // In order: who was asked again comes first.
 bool memory_wait(struct broker_exchange *exchange)
 {
-    struct broker *broker = exchange->broker;
-    struct broker_exchange **at = &broker->waiting;
+    struct broker_context *broker = exchange->broker;
+    struct broker_exchange **at = &broker->memory.waiting;
     if (!exchange->starves || exchange->has_begun)
         return false;
     explain(broker);
@@ -103,7 +103,7 @@ bool memory_wait(struct broker_exchange *exchange)
     exchange->arena = exchange->unused;
     while (*at && !exchange->has_waited)
         at = &(*at)->next;
-    broker->figures.waited += !exchange->has_waited;
+    broker->memory.waited += !exchange->has_waited;
     exchange->waits = exchange->has_waited = true;
     exchange->next = *at;
     *at = exchange;
@@ -112,7 +112,7 @@ bool memory_wait(struct broker_exchange *exchange)
 
 bool memory_cancel(struct broker_exchange *exchange)
 {
-    struct broker_exchange **at = &exchange->broker->waiting;
+    struct broker_exchange **at = &exchange->broker->memory.waiting;
     if (!exchange->waits)
         return false;
     while (*at != exchange)
@@ -124,33 +124,33 @@ bool memory_cancel(struct broker_exchange *exchange)
 
 void memory_look(struct timer *timer, uint64_t now_ns, void *context)
 {
-    struct broker *broker = (struct broker *)((uint8_t *)timer - offsetof(struct broker, look));
+    struct broker_context *broker = CONTAINER_OF(timer, struct broker_context, memory.look);
     struct broker_exchange *exchange = NULL;
     broker->now_ns = now_ns;
-    while (broker->waiting && broker->waiting != exchange) {
-        exchange = broker->waiting;
+    while (broker->memory.waiting && broker->memory.waiting != exchange) {
+        exchange = broker->memory.waiting;
         memory_cancel(exchange);
         memory_begin(exchange);
-        broker_handle(exchange);
+        broker->memory.retry(broker->memory.owner, exchange);
     }
 }
 
 // Who waits is asked again later: this one may belong to a client that is just being closed.
 void memory_end(struct broker_exchange *exchange)
 {
-    struct broker *broker = exchange->broker;
+    struct broker_context *broker = exchange->broker;
     if (!exchange->more)
         return;
     give_back(exchange, NULL);
-    if (broker->is_gone)
+    if (broker->memory.is_gone)
         memory_leave(broker);
-    else if (broker->waiting)
-        timer_start(broker->options.timers, &broker->look, broker->now_ns);
+    else if (broker->memory.waiting)
+        timer_start(broker->options.timers, &broker->memory.look, broker->now_ns);
 }
 
-void memory_leave(struct broker *broker)
+void memory_leave(struct broker_context *broker)
 {
-    broker->is_gone = true;
-    if (broker->figures.memory == 0)
+    broker->memory.is_gone = true;
+    if (broker->memory.bytes == 0)
         free(broker);
 }

@@ -2,4 +2,5 @@ kafka_sources += files(
   'duplicates.c',
   'memory.c',
   'principal.c',
+  'response.c',
 )

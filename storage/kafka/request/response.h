@@ -1,41 +1,19 @@
-// What the broker's files share: each answers some APIs.
+// What the handlers of all APIs share: checks of a request, and the writing of its response.
 #pragma once
 
 #include <stdarg.h>
 #include <string.h>
 
-#include "base/os/clock.h"
+#include "base/containers/container.h"
 #include "base/stats/stats.h"
-#include "storage/kafka/broker.h"
-#include "storage/kafka/groups/groups.h"
+#include "storage/kafka/request/exchange.h"
 
 #define BROKER_READ_COMMITTED 1 // the isolation level
-#define BROKER_OLD_CLIENTS    251u
 
 #define BROKER_NOT_AUTHORIZED "Authorization failed: the user lacks this right in log.users."
 
-struct coordinator;
-struct lending;
-struct record_reader;
-struct transactions;
-
-struct broker {
-    struct broker_options options;
-    struct broker_policy policy;
-    struct coordinator *coordinator;   // owned
-    struct transactions *transactions; // owned
-    struct lending *lending;           // as lending.c says
-    struct compressor *compressor;     // owned; NULL until a batch is decompressed
-    uint64_t now_ns;                   // when it was asked last
-    struct broker_figures figures;
-    struct broker_exchange *waiting;          // for memory
-    struct timer look;                        // whether there is some
-    bool is_gone;                             // and is freed with the last answer
-    uint32_t old_clients[BROKER_OLD_CLIENTS]; // hashes, of produce_log_old_format()
-};
-
 // Of a partition's answer.
-static inline void broker_count_error(const struct broker *broker, int16_t error)
+static inline void broker_count_error(const struct broker_context *broker, int16_t error)
 {
     if (error && broker->options.errors)
         stats_add(&broker->options.errors[BROKER_ERROR_SLOT(error)], 1);
@@ -50,13 +28,6 @@ static inline int16_t broker_check_topic(const struct broker_exchange *exchange,
                                : KAFKA_ERROR_NONE;
 }
 
-// The wheel's time is the later one when a response has waited.
-static inline uint64_t broker_quota_now_ns(const struct broker *broker)
-{
-    uint64_t wheel_ns = broker->options.timers->reached * broker->options.timers->tick_ns;
-    return wheel_ns > broker->now_ns ? wheel_ns : broker->now_ns;
-}
-
 // Charges record bytes to the client's quota, and returns the response's throttle_time_ms.
 static inline int32_t broker_charge(const struct broker_exchange *exchange, enum quota quota,
                                     uint64_t bytes)
@@ -67,32 +38,16 @@ static inline int32_t broker_charge(const struct broker_exchange *exchange, enum
                             broker_quota_now_ns(exchange->broker));
 }
 
-void broker_handle(struct broker_exchange *exchange);
-
 // memory.c
 void memory_begin(struct broker_exchange *exchange);
 void memory_end(struct broker_exchange *exchange);
 void memory_look(struct timer *timer, uint64_t now_ns, void *context);
-void memory_leave(struct broker *broker); // frees it, now or with the last answer
+void memory_leave(struct broker_context *broker); // frees it, now or with the last answer
+void *memory_lend(struct broker_context *broker, struct broker_exchange *exchange, size_t size);
 
 // False: it is not for others' answers that there is no memory, or it has changed something by now.
 bool memory_wait(struct broker_exchange *exchange);
 bool memory_cancel(struct broker_exchange *exchange); // false: it does not wait
-
-// lending.c: memory of the log that answers keep. `lending` goes with the last one.
-enum error lending_create(struct span memory, struct lending **lending);
-void lending_leave(struct lending *lending);
-
-// Bytes that an answer is to have at most, so that others get something, too, and slow consumers
-// have taken it before they are cut off.
-uint32_t lending_most(const struct lending *lending);
-
-// Returns true if responses hold half of the memory that they may.
-bool lending_is_scarce(const struct lending *lending);
-
-// Keeps what was read until lending_end(). False: that is more than answers may, and it is ended.
-bool lending_begin(struct lending *lending, struct spool_read *read);
-void lending_end(struct lending *lending, struct spool_read *read);
 
 // Memory for an answer, zeroed; until broker_end(). NULL: it would take more than any may, or than
 // others have left: broker_fail() knows.
@@ -112,6 +67,8 @@ void broker_write(struct broker_exchange *exchange, union kafka_response answer,
 // The same, and tells the user.
 void broker_answer(struct broker_exchange *exchange, union kafka_response answer, size_t pieces);
 
+void broker_api_versions(struct broker_exchange *exchange);
+
 // There is no answer, since none is wanted.
 void broker_end_silently(struct broker_exchange *exchange);
 
@@ -122,18 +79,6 @@ void broker_fail(struct broker_exchange *exchange);
 // Translate an error of the log into Kafka's code, and into a message (static storage).
 int16_t kafka_error_of(enum error error);
 const char *broker_error_text(enum error error);
-
-// Returns the time of the latest request, in milliseconds since 1970.
-static inline int64_t broker_unix_ms(const struct broker *broker)
-{
-    uint64_t since_ms = (broker->now_ns - broker->options.now_ns) / NANOSECONDS_PER_MILLISECOND;
-    return broker->options.unix_ms + (int64_t)since_ms;
-}
-
-static inline struct groups_now broker_now(const struct broker *broker)
-{
-    return (struct groups_now){broker->now_ns, broker_unix_ms(broker)};
-}
 
 // Formats an error message into the response's memory. Bytes that are not printable ASCII become
 // `?`: messages quote names from the request, and clients decode them as UTF-8. Returns a null
@@ -186,84 +131,3 @@ static inline int broker_compare_names(struct span a, struct span b)
         return a.size < b.size ? -1 : 1;
     return a.size > 0 ? memcmp(a.data, b.data, a.size) : 0;
 }
-
-// Returns true if Kafka allows a topic to have this name.
-bool broker_is_topic_name(struct span name);
-
-// Returns the partition count of a topic that is created without one.
-static inline uint32_t broker_default_partitions(const struct broker *broker)
-{
-    return broker->options.partitions ? broker->options.partitions : 1;
-}
-
-// coordinator.c
-enum error coordinator_create(struct broker *broker);
-void coordinator_destroy(struct coordinator *coordinator);
-void coordinator_ask(struct broker_exchange *exchange);
-void coordinator_cancel(struct broker_exchange *exchange);
-struct groups *coordinator_groups(const struct coordinator *coordinator);
-void coordinator_forget_topic(struct broker *broker, struct span topic);
-void broker_find_coordinator(struct broker_exchange *exchange);
-
-// Validates the records of a batch, and sets the answer's error if they are refused. ERROR_FULL:
-// there is no memory to decompress them now.
-enum error produce_check(struct broker_exchange *exchange, const struct spool_topic *topic,
-                         const struct batch *batch,
-                         struct kafka_produce_response_partition *answer);
-
-// Logs that the client uses message format 0 or 1, once for each address and client id.
-void produce_log_old_format(const struct broker_exchange *exchange);
-
-// Returns true if clients send a batch for an existing partition again after this error.
-static inline bool produce_is_retriable(int16_t error)
-{
-    return error == KAFKA_ERROR_KAFKA_STORAGE_ERROR || error == KAFKA_ERROR_REQUEST_TIMED_OUT ||
-           error == KAFKA_ERROR_CORRUPT_MESSAGE;
-}
-
-// Returns the most bytes into which one batch is decompressed.
-uint64_t broker_unpacked_max(const struct broker *broker);
-
-// Decompresses into the log's memory. The caller releases `*extent` unless it is NULL. ERROR_FULL:
-// no memory is free now. Other errors are those of record_reader_init().
-enum error broker_unpack(struct broker *broker, const struct batch *batch, uint64_t size_max,
-                         struct record_reader *reader, struct extent **extent);
-
-// Ends a partition's records before a malformed batch, or replaces that batch if it is the first.
-// They also end when `*budget` bytes have been decompressed. `answer` may borrow `replacement`.
-void fetch_check(struct broker_exchange *exchange, struct kafka_fetch_response_partition *answer,
-                 struct span *replacement, int64_t *budget);
-
-// Memory for a partition's list of aborted transactions, which is used again by later reads.
-struct aborted_list {
-    struct kafka_fetch_aborted_transaction *items;
-    uint32_t capacity;
-    uint32_t count, unended; // the last `unended` items have no marker so far
-};
-
-// Adds the aborted transactions of a read that has just ended. Returns false without memory.
-bool fetch_list_aborted(struct broker_exchange *exchange, const struct spool_read *read,
-                        struct aborted_list *list);
-
-// Lends the complete list to the response. NULL is an empty list.
-void fetch_report_aborted(struct aborted_list *list, struct kafka_fetch_response_partition *answer);
-
-void broker_produce(struct broker_exchange *exchange);
-void broker_produce_cancel(struct broker_exchange *exchange);
-void broker_fetch(struct broker_exchange *exchange);
-void broker_fetch_cancel(struct broker_exchange *exchange);
-void broker_fetch_end(struct broker_exchange *exchange);
-void broker_list_offsets(struct broker_exchange *exchange);
-void broker_list_offsets_cancel(struct broker_exchange *exchange);
-void broker_metadata(struct broker_exchange *exchange);
-void broker_create_topics(struct broker_exchange *exchange);
-void broker_delete_topics(struct broker_exchange *exchange);
-void broker_create_partitions(struct broker_exchange *exchange);
-void broker_describe_acls(struct broker_exchange *exchange);
-void broker_describe_configs(struct broker_exchange *exchange);
-void broker_alter_configs(struct broker_exchange *exchange);
-void broker_incremental_alter_configs(struct broker_exchange *exchange);
-void broker_delete_records(struct broker_exchange *exchange);
-void broker_describe_cluster(struct broker_exchange *exchange);
-void broker_describe_log_dirs(struct broker_exchange *exchange);
-void broker_offset_for_leader_epoch(struct broker_exchange *exchange);

@@ -1,3 +1,4 @@
 kafka_sources += files(
   'topic_config.c',
+  'topics.c',
 )

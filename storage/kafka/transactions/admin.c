@@ -25,32 +25,32 @@ static void visit(const struct transaction *transaction, const struct transactio
     visitor->transaction(visitor->context, &info);
 }
 
-void broker_visit_transactions(const struct broker *broker,
-                               const struct transaction_visitor *visitor)
+void transactions_visit(const struct transactions *transactions,
+                        const struct transaction_visitor *visitor)
 {
-    for (const struct transaction *at = TAILQ_FIRST(&broker->transactions->active); at;
+    for (const struct transaction *at = TAILQ_FIRST(&transactions->active); at;
          at = TAILQ_NEXT(at, link))
         if (at->state == TRANSACTION_ONGOING || transaction_is_decided(at))
             visit(at, visitor);
 }
 
-enum error broker_abort_transaction(struct broker *broker, struct span id, uint64_t now_ns)
+enum error transactions_abort(struct transactions *transactions, struct span id, uint64_t now_ns)
 {
-    struct transaction *transaction = transaction_find(broker->transactions, id);
+    struct transaction *transaction = transaction_find(transactions, id);
     if (!transaction)
         return ERROR_NOT_FOUND;
     if (transaction->state != TRANSACTION_ONGOING)
         return transaction->state == TRANSACTION_PREPARE_ABORT ? ERROR_NONE : ERROR_EMPTY;
-    broker->now_ns = now_ns;
+    transactions->broker->now_ns = now_ns;
     transaction_abort(transaction, "an operator has requested it");
     transaction_advance(transaction);
-    transactions_answer(broker->transactions);
+    transactions_answer(transactions);
     return ERROR_NONE;
 }
 
-bool broker_is_aborting(const struct broker *broker, struct span id)
+bool transactions_is_aborting(const struct transactions *transactions, struct span id)
 {
-    const struct transaction *transaction = transaction_find(broker->transactions, id);
+    const struct transaction *transaction = transaction_find(transactions, id);
     return transaction && transaction->state == TRANSACTION_PREPARE_ABORT &&
            !transaction->is_released;
 }

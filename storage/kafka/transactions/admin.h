@@ -1,7 +1,10 @@
 // What an operator can do with transactions. Runs on the broker's thread.
 #pragma once
 
-#include "storage/kafka/broker.h"
+#include "base/bytes/span.h"
+#include "base/error.h"
+
+struct transactions;
 
 // All spans are borrowed for the duration of a callback.
 struct transaction_info {
@@ -21,12 +24,12 @@ struct transaction_visitor {
 };
 
 // Visits the transactions that are open or being ended.
-void broker_visit_transactions(const struct broker *broker,
-                               const struct transaction_visitor *visitor);
+void transactions_visit(const struct transactions *transactions,
+                        const struct transaction_visitor *visitor);
 
 // Aborts the open transaction of `id`, and fences its producer. Also succeeds if an abort is in
 // progress. ERROR_NOT_FOUND: the id is unknown. ERROR_EMPTY: it has no open transaction.
-enum error broker_abort_transaction(struct broker *broker, struct span id, uint64_t now_ns);
+enum error transactions_abort(struct transactions *transactions, struct span id, uint64_t now_ns);
 
 // Returns true if the id's transaction was aborted, and that decision is not durable yet.
-bool broker_is_aborting(const struct broker *broker, struct span id);
+bool transactions_is_aborting(const struct transactions *transactions, struct span id);

@@ -43,10 +43,10 @@ static bool describe_topics(struct broker_exchange *exchange, const struct trans
     return topics && indexes;
 }
 
-static bool describe(struct broker_exchange *exchange, struct span id,
-                     struct kafka_described_transaction *described)
+static bool describe(const struct transactions *transactions, struct broker_exchange *exchange,
+                     struct span id, struct kafka_described_transaction *described)
 {
-    const struct transaction *transaction = transaction_find(exchange->broker->transactions, id);
+    const struct transaction *transaction = transaction_find(transactions, id);
     described->transactional_id = id;
     if (principal_check(exchange->principal, CONFIG_RIGHT_DESCRIBE, CONFIG_GROUP, id))
         described->error_code = KAFKA_ERROR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
@@ -63,7 +63,7 @@ static bool describe(struct broker_exchange *exchange, struct span id,
     return describe_topics(exchange, transaction, described);
 }
 
-void transactions_describe(struct broker_exchange *exchange)
+void transactions_describe(struct transactions *transactions, struct broker_exchange *exchange)
 {
     const struct kafka_describe_transactions_request *request =
         exchange->request.describe_transactions;
@@ -73,7 +73,7 @@ void transactions_describe(struct broker_exchange *exchange)
     if (!items)
         return broker_fail(exchange);
     for (uint32_t i = 0; i < count; i++)
-        if (!describe(exchange, request->transactional_ids.items[i], &items[i]))
+        if (!describe(transactions, exchange, request->transactional_ids.items[i], &items[i]))
             return broker_fail(exchange);
     const struct kafka_describe_transactions_response response = {.transactions = {items, count}};
     broker_answer(exchange, &response, 0);
@@ -110,10 +110,9 @@ static void list(struct listing *listing, const struct transaction_list *transac
                 at->id, at->producer_id, broker_text(state_names[at->state])};
 }
 
-void transactions_list(struct broker_exchange *exchange)
+void transactions_list(struct transactions *transactions, struct broker_exchange *exchange)
 {
     const struct kafka_list_transactions_request *request = exchange->request.list_transactions;
-    const struct transactions *transactions = exchange->broker->transactions;
     uint32_t filters = request->state_filters.count, ids = request->producer_id_filters.count;
     struct span *unknown = broker_take(exchange, filters * sizeof(*unknown));
     struct listing listing = {
@@ -199,10 +198,10 @@ static bool describe_partition(const struct producer_search *search, struct span
     return items;
 }
 
-void transactions_describe_producers(struct broker_exchange *exchange)
+void transactions_describe_producers(struct transactions *transactions,
+                                     struct broker_exchange *exchange)
 {
     const struct kafka_describe_producers_request *request = exchange->request.describe_producers;
-    const struct transactions *transactions = exchange->broker->transactions;
     struct kafka_producers_topic *topics =
         broker_array(exchange, producers_topic, request->topics.count);
     struct producer_search search = {

@@ -250,8 +250,8 @@ static enum error restore_partition(struct transaction *transaction,
 static enum error restore_value(struct transaction *transaction,
                                 const struct kafka_transaction_value *value)
 {
-    struct broker *broker = transaction->transactions->broker;
-    int64_t now_ms = broker_unix_ms(broker);
+    struct transactions *transactions = transaction->transactions;
+    int64_t now_ms = broker_unix_ms(transactions->broker);
     bool is_open = value->state == TRANSACTION_ONGOING;
     if (value->state < 0 || value->state >= TRANSACTION_STATES || value->producer_id < 0 ||
         value->producer_epoch < 0 || (is_open && value->producer_epoch == INT16_MAX) ||
@@ -268,7 +268,7 @@ static enum error restore_value(struct transaction *transaction,
     transaction->update_ms =
         value->update_time_ms < now_ms && !is_open ? value->update_time_ms : now_ms;
     transaction->is_recovered = true;
-    broker->figures.open_transactions += is_open;
+    transactions->figures.open += is_open;
     enum error error = ERROR_NONE;
     for (uint32_t i = 0;
          (is_open || transaction_is_decided(transaction)) && i < value->partitions.count && !error;
@@ -277,8 +277,8 @@ static enum error restore_value(struct transaction *transaction,
     for (uint32_t i = 0; is_open && i < value->offsets.count && !error; i++) {
         const struct groups_record record = {value->offsets.items[i].key,
                                              value->offsets.items[i].value};
-        if (groups_pending_restore(coordinator_groups(broker->coordinator), &transaction->offsets,
-                                   record) == ERROR_NO_MEMORY)
+        if (groups_pending_restore(transactions->groups, &transaction->offsets, record) ==
+            ERROR_NO_MEMORY)
             error = ERROR_NO_MEMORY;
     }
     // A log that an older version has filled may lack the space. The transaction ends when it can.

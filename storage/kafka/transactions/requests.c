@@ -29,6 +29,7 @@ struct reply {
         struct kafka_end_txn_response end;
         struct kafka_txn_offset_commit_response offsets;
     };
+    struct transactions *transactions;
     struct groups_waiter staging;
     struct kafka_partition_result *results; // of all topics of `partitions` or `offsets`
     uint32_t result_count;
@@ -52,12 +53,12 @@ static int16_t check_id(const struct broker_exchange *exchange, struct span id)
 }
 
 // Finds the id of a request, and checks that the request comes from its current producer.
-static int16_t find_producer(const struct broker_exchange *exchange, struct span id,
+static int16_t find_producer(struct transactions *transactions,
+                             const struct broker_exchange *exchange, struct span id,
                              int64_t producer_id, int16_t epoch, struct transaction **found)
 {
     int16_t error = check_id(exchange, id);
-    struct transaction *transaction = *found =
-        error ? NULL : transaction_find(exchange->broker->transactions, id);
+    struct transaction *transaction = *found = error ? NULL : transaction_find(transactions, id);
     if (error)
         return error;
     if (!transaction || transaction->producer_id != producer_id)
@@ -124,10 +125,10 @@ static void fail_init(struct transaction_waiter *waiter)
 }
 
 // Finds or creates the id, and checks that the request may take it over.
-static int16_t check_init(const struct broker_exchange *exchange, struct transaction **found)
+static int16_t check_init(struct transactions *transactions, const struct broker_exchange *exchange,
+                          struct transaction **found)
 {
     const struct kafka_init_producer_id_request *request = exchange->request.init_producer_id;
-    struct transactions *transactions = exchange->broker->transactions;
     int16_t error = check_id(exchange, request->transactional_id);
     if (error)
         return error;
@@ -190,7 +191,7 @@ static void init_producer_id(struct broker_exchange *exchange, struct reply *rep
     struct kafka_init_producer_id_response *response = &reply->init;
     struct transaction *transaction = NULL;
     bool is_transactional = exchange->request.init_producer_id->transactional_id.data;
-    int16_t error = is_transactional ? check_init(exchange, &transaction)
+    int16_t error = is_transactional ? check_init(reply->transactions, exchange, &transaction)
                                      : principal_check_producer(exchange->principal);
     if (error)
         transaction = NULL;
@@ -245,8 +246,8 @@ static void add_partitions(struct broker_exchange *exchange, struct reply *reply
     if (!topics || !results)
         return broker_fail(exchange);
     struct transaction *transaction;
-    int16_t error = find_producer(exchange, request->transactional_id, request->producer_id,
-                                  request->producer_epoch, &transaction);
+    int16_t error = find_producer(reply->transactions, exchange, request->transactional_id,
+                                  request->producer_id, request->producer_epoch, &transaction);
     bool is_denied = error == KAFKA_ERROR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
     for (uint32_t i = 0; i < request->topics.count; i++) {
         const struct kafka_transaction_topic *topic = &request->topics.items[i];
@@ -281,8 +282,8 @@ static void add_offsets(struct broker_exchange *exchange, struct reply *reply)
 {
     const struct kafka_add_offsets_to_txn_request *request = exchange->request.add_offsets_to_txn;
     struct transaction *transaction;
-    int16_t error = find_producer(exchange, request->transactional_id, request->producer_id,
-                                  request->producer_epoch, &transaction);
+    int16_t error = find_producer(reply->transactions, exchange, request->transactional_id,
+                                  request->producer_id, request->producer_epoch, &transaction);
     if (!error)
         error = principal_check(exchange->principal, CONFIG_RIGHT_READ, CONFIG_GROUP,
                                 request->group_id);
@@ -305,7 +306,7 @@ static int16_t check_open(struct transaction *transaction, size_t more_bytes)
 
 static void offsets_checked(struct groups_waiter *waiter, union kafka_response response)
 {
-    struct reply *reply = (struct reply *)((uint8_t *)waiter - offsetof(struct reply, staging));
+    struct reply *reply = CONTAINER_OF(waiter, struct reply, staging);
     if (!response.offset_commit)
         return refuse_results(reply, NOT_AVAILABLE);
     struct kafka_partition_result *result = reply->results;
@@ -371,13 +372,12 @@ static size_t offsets_growth(const struct kafka_txn_offset_commit_request *reque
 static void commit_offsets(struct broker_exchange *exchange, struct reply *reply)
 {
     const struct kafka_txn_offset_commit_request *request = exchange->request.txn_offset_commit;
-    struct broker *broker = exchange->broker;
     struct kafka_offset_commit_request commit;
     if (!prepare_offsets(exchange, reply, &commit))
         return broker_fail(exchange);
     struct transaction *transaction;
-    int16_t error = find_producer(exchange, request->transactional_id, request->producer_id,
-                                  request->producer_epoch, &transaction);
+    int16_t error = find_producer(reply->transactions, exchange, request->transactional_id,
+                                  request->producer_id, request->producer_epoch, &transaction);
     if (!error)
         error = check_open(transaction, offsets_growth(request));
     // Not all clients expect CONCURRENT_TRANSACTIONS in this response. Java clients before 2.0 also
@@ -387,7 +387,7 @@ static void commit_offsets(struct broker_exchange *exchange, struct reply *reply
         return respond(exchange, reply, NULL, NULL);
     reply->staging =
         (struct groups_waiter){.answer = offsets_checked, .principal = exchange->principal};
-    groups_pending_add(coordinator_groups(broker->coordinator), broker_now(broker), &commit,
+    groups_pending_add(reply->transactions->groups, broker_now(exchange->broker), &commit,
                        &transaction->offsets, transaction_offsets_size_max(transaction),
                        &reply->staging);
     transaction->must_store = true;
@@ -419,21 +419,22 @@ static void end_transaction(struct broker_exchange *exchange, struct reply *repl
 {
     const struct kafka_end_txn_request *request = exchange->request.end_txn;
     struct transaction *transaction;
-    int16_t error = find_producer(exchange, request->transactional_id, request->producer_id,
-                                  request->producer_epoch, &transaction);
+    int16_t error = find_producer(reply->transactions, exchange, request->transactional_id,
+                                  request->producer_id, request->producer_epoch, &transaction);
     if (!error)
         error = decide(transaction, request->committed);
     reply->end.error_code = error;
     respond(exchange, reply, error ? NULL : transaction, fail_end);
 }
 
-void transactions_handle(struct broker_exchange *exchange)
+void transactions_handle(struct transactions *transactions, struct broker_exchange *exchange)
 {
     enum kafka_api api = exchange->request.header.api;
     struct reply *reply = broker_take(exchange, sizeof(*reply));
     if (!reply)
-        broker_fail(exchange);
-    else if (api == KAFKA_INIT_PRODUCER_ID)
+        return broker_fail(exchange);
+    reply->transactions = transactions;
+    if (api == KAFKA_INIT_PRODUCER_ID)
         init_producer_id(exchange, reply);
     else if (api == KAFKA_ADD_PARTITIONS_TO_TXN)
         add_partitions(exchange, reply);
@@ -467,11 +468,13 @@ static const char *admission_message(int16_t error)
 
 // Rejecting a batch outside a transaction keeps a delayed request from opening one that no producer
 // would ever end (KIP-890).
-static int16_t check_batch(struct broker_exchange *exchange, const struct spool_topic *topic,
-                           uint32_t index, const struct batch *batch, struct transaction **found)
+static int16_t check_batch(struct transactions *transactions, struct broker_exchange *exchange,
+                           const struct spool_topic *topic, uint32_t index,
+                           const struct batch *batch, struct transaction **found)
 {
-    int16_t error = find_producer(exchange, exchange->request.produce->transactional_id,
-                                  batch->producer_id, batch->producer_epoch, found);
+    int16_t error =
+        find_producer(transactions, exchange, exchange->request.produce->transactional_id,
+                      batch->producer_id, batch->producer_epoch, found);
     if (error)
         return error;
     if (transaction_find_partition(*found, topic->id, index))
@@ -482,13 +485,14 @@ static int16_t check_batch(struct broker_exchange *exchange, const struct spool_
     return error ? error : transaction_add_partition(*found, topic->id, index);
 }
 
-enum error transactions_admit(struct broker_exchange *exchange, const struct spool_topic *topic,
-                              const struct batch *batch,
+enum error transactions_admit(struct transactions *transactions, struct broker_exchange *exchange,
+                              const struct spool_topic *topic, const struct batch *batch,
                               struct kafka_produce_response_partition *answer,
                               struct transaction_partition **found)
 {
     struct transaction *transaction;
-    answer->error_code = check_batch(exchange, topic, (uint32_t)answer->index, batch, &transaction);
+    answer->error_code =
+        check_batch(transactions, exchange, topic, (uint32_t)answer->index, batch, &transaction);
     if (answer->error_code == KAFKA_ERROR_CONCURRENT_TRANSACTIONS) {
         answer->error_code = KAFKA_ERROR_NONE;
         return ERROR_FULL; // the markers from before the restart come first
@@ -505,12 +509,12 @@ enum error transactions_admit(struct broker_exchange *exchange, const struct spo
     struct partition *partition = transaction_partition(transaction, joined);
     enum error error = ERROR_NONE;
     if (!transaction_reserve_marker(transaction, joined))
-        error = spool_refuse(transaction->transactions->spool, partition);
+        error = spool_refuse(transactions->spool, partition);
     else if (!joined->is_stored)
         error = transaction_store(transaction);
     if (!error && !joined->is_open) {
         joined->first_offset = spool_offsets(partition).appended;
-        error = isolation_open(transaction->transactions->spool, partition, joined->first_offset);
+        error = isolation_open(transactions->spool, partition, joined->first_offset);
         joined->is_open = !error;
     }
     if (!error || error == ERROR_FULL)

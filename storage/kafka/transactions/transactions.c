@@ -23,9 +23,6 @@
 #define LOG_BYTES_A_RANGE 1024u
 #define PARTITIONS_MAX    1000000u // of all transactions
 
-#define transactions_of(pointer, member) \
-    ((struct transactions *)((uint8_t *)(pointer) - offsetof(struct transactions, member)))
-
 struct transaction_append {
     struct spool_append append; // first
     struct transactions *transactions;
@@ -33,11 +30,6 @@ struct transaction_append {
     bool is_decision;
     LIST_ENTRY(transaction_append) link;
 };
-
-static struct groups *groups_of(const struct transaction *transaction)
-{
-    return coordinator_groups(transaction->transactions->broker->coordinator);
-}
 
 static int compare_ids(const void *one, const void *other)
 {
@@ -123,7 +115,7 @@ static void clear(struct transaction *transaction)
 void transaction_destroy(struct transaction *transaction)
 {
     if (transaction->offsets.count > 0)
-        groups_pending_end(groups_of(transaction), &transaction->offsets, false);
+        groups_pending_end(transaction->transactions->groups, &transaction->offsets, false);
     clear(transaction);
     TAILQ_REMOVE(list_of(transaction), transaction, link);
     tdelete(transaction, &transaction->transactions->tree, compare_ids);
@@ -183,7 +175,7 @@ int16_t transaction_begin(struct transaction *transaction, size_t more_bytes)
     transaction->state = TRANSACTION_ONGOING;
     transaction->must_store = true;
     transaction->start_ms = broker_unix_ms(transactions->broker);
-    transactions->broker->figures.open_transactions++;
+    transactions->figures.open++;
     update_list(transaction);
     return KAFKA_ERROR_NONE;
 }
@@ -264,14 +256,14 @@ int16_t transaction_add_partition(struct transaction *transaction, const uint8_t
 
 void transaction_decide(struct transaction *transaction, bool commits)
 {
-    struct broker_figures *figures = &transaction->transactions->broker->figures;
+    struct transactions_figures *figures = &transaction->transactions->figures;
     CHECK(transaction->state == TRANSACTION_ONGOING);
     transaction->state = commits ? TRANSACTION_PREPARE_COMMIT : TRANSACTION_PREPARE_ABORT;
     transaction->must_store = true;
     transaction->is_released = false;
-    figures->open_transactions--;
-    figures->committed_transactions += commits;
-    figures->aborted_transactions += !commits;
+    figures->open--;
+    figures->committed += commits;
+    figures->aborted += !commits;
 }
 
 void transaction_fence(struct transaction *transaction)
@@ -289,7 +281,7 @@ static void appended(struct spool_append *done, enum error error)
     struct transaction *transaction = append->transaction;
     // Offsets take effect in the order of the log, as they would after a restart.
     if (append->is_decision && !error)
-        groups_pending_end(groups_of(transaction), &transaction->offsets,
+        groups_pending_end(transactions->groups, &transaction->offsets,
                            transaction->state == TRANSACTION_PREPARE_COMMIT);
     LIST_REMOVE(append, link);
     free(append);
@@ -479,7 +471,7 @@ void transactions_answer(struct transactions *transactions)
 
 static void room_made(struct spool_waiter *waiter, enum error error)
 {
-    struct transactions *transactions = transactions_of(waiter, room);
+    struct transactions *transactions = CONTAINER_OF(waiter, struct transactions, room);
     transactions->waits_for_room = false;
     for (struct transaction *at = TAILQ_FIRST(&transactions->active), *next; at; at = next) {
         next = TAILQ_NEXT(at, link);
@@ -501,7 +493,7 @@ static bool blocks_space(const struct transaction *transaction)
     return false;
 }
 
-int32_t transactions_max_timeout_ms(const struct broker *broker)
+int32_t transactions_max_timeout_ms(const struct broker_context *broker)
 {
     int32_t timeout_ms = broker->policy.max_transaction_timeout_ms;
     return timeout_ms > 0 ? timeout_ms : MAX_TIMEOUT_MS;
@@ -519,7 +511,7 @@ void transaction_abort(struct transaction *transaction, const char *reason)
 
 static void abort_if_abandoned(struct transaction *transaction, int64_t now_ms)
 {
-    struct broker *broker = transaction->transactions->broker;
+    struct broker_context *broker = transaction->transactions->broker;
     if (now_ms - transaction->start_ms > transaction->timeout_ms)
         transaction_abort(transaction, "transaction.timeout.ms has passed");
     else if (now_ms - transaction->start_ms > transactions_max_timeout_ms(broker))
@@ -528,7 +520,7 @@ static void abort_if_abandoned(struct transaction *transaction, int64_t now_ms)
         transaction_abort(transaction, "it is idle, and the log needs the space that it holds");
     else
         return;
-    broker->figures.expired_transactions++;
+    transaction->transactions->figures.expired++;
 }
 
 // Returns true if the id that is idle longest was removed.
@@ -567,8 +559,8 @@ static void forget_obsolete_ranges(struct transactions *transactions)
 
 static void sweep(struct timer *timer, uint64_t now_ns, void *context)
 {
-    struct transactions *transactions = transactions_of(timer, sweep);
-    struct broker *broker = transactions->broker;
+    struct transactions *transactions = CONTAINER_OF(timer, struct transactions, sweep);
+    struct broker_context *broker = transactions->broker;
     broker->now_ns = now_ns;
     int64_t now_ms = broker_unix_ms(broker);
     for (struct transaction *at = TAILQ_FIRST(&transactions->active), *next; at; at = next) {
@@ -604,18 +596,19 @@ void transactions_step_clock(struct transactions *transactions, int64_t step_ms)
 
 void transactions_schedule(struct transactions *transactions)
 {
-    const struct broker *broker = transactions->broker;
+    const struct broker_context *broker = transactions->broker;
     if (!timer_is_running(&transactions->sweep) &&
         (transactions->count > 0 || isolation_aborted(transactions->spool)->count > 0))
         timer_start(broker->options.timers, &transactions->sweep, broker->now_ns + SWEEP_NS);
 }
 
-enum error transactions_create(struct broker *broker)
+struct transactions *transactions_create(struct broker_context *broker, struct groups *groups)
 {
     struct transactions *made = calloc(1, sizeof(*made));
     if (!made)
-        return ERROR_NO_MEMORY;
+        return NULL;
     made->broker = broker;
+    made->groups = groups;
     made->spool = broker->options.spool;
     made->room.done = room_made;
     made->created.done = topic_created;
@@ -623,8 +616,12 @@ enum error transactions_create(struct broker *broker)
     TAILQ_INIT(&made->idle);
     TAILQ_INIT(&made->answered);
     timer_init(&made->sweep, sweep);
-    broker->transactions = made;
-    return ERROR_NONE;
+    return made;
+}
+
+struct transactions_figures transactions_figures(const struct transactions *transactions)
+{
+    return transactions->figures;
 }
 
 enum error transactions_start(struct transactions *transactions)

@@ -2,10 +2,19 @@
 // transactions_priv.h describes how it works.
 #pragma once
 
-#include "storage/kafka/request/response.h"
+#include "storage/kafka/groups/coordinator.h"
 
-// Sets `broker->transactions`. ERROR_NO_MEMORY.
-enum error transactions_create(struct broker *broker);
+struct transactions;
+
+struct transactions_figures {
+    uint64_t open, committed, aborted;
+    uint64_t expired; // aborted ones that the broker has ended
+};
+
+// Borrows its arguments. Returns NULL if there is no memory.
+struct transactions *transactions_create(struct broker_context *broker, struct groups *groups);
+
+struct transactions_figures transactions_figures(const struct transactions *transactions);
 
 // Call it before coordinator_destroy(). NULL is allowed.
 void transactions_destroy(struct transactions *transactions);
@@ -18,15 +27,16 @@ bool transactions_load(struct transactions *transactions, struct span key, struc
 enum error transactions_start(struct transactions *transactions);
 
 // Returns the longest time for which a transaction may be open.
-int32_t transactions_max_timeout_ms(const struct broker *broker);
+int32_t transactions_max_timeout_ms(const struct broker_context *broker);
 
 // Handles InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, TxnOffsetCommit and EndTxn.
-void transactions_handle(struct broker_exchange *exchange);
+void transactions_handle(struct transactions *transactions, struct broker_exchange *exchange);
 void transactions_cancel(struct broker_exchange *exchange);
 
-void transactions_describe(struct broker_exchange *exchange);
-void transactions_describe_producers(struct broker_exchange *exchange);
-void transactions_list(struct broker_exchange *exchange);
+void transactions_describe(struct transactions *transactions, struct broker_exchange *exchange);
+void transactions_describe_producers(struct transactions *transactions,
+                                     struct broker_exchange *exchange);
+void transactions_list(struct transactions *transactions, struct broker_exchange *exchange);
 
 // A partition that was added to a transaction.
 struct transaction_partition {
@@ -43,8 +53,8 @@ struct transaction_partition {
 // Checks that a transactional batch belongs to an open transaction, or sets the error of `answer`.
 // The caller appends the batch at once, and then updates `(*joined)->end_offset`. ERROR_FULL: try
 // again when the log has room.
-enum error transactions_admit(struct broker_exchange *exchange, const struct spool_topic *topic,
-                              const struct batch *batch,
+enum error transactions_admit(struct transactions *transactions, struct broker_exchange *exchange,
+                              const struct spool_topic *topic, const struct batch *batch,
                               struct kafka_produce_response_partition *answer,
                               struct transaction_partition **joined);
 

@@ -15,6 +15,7 @@
 
 #include <sys/queue.h>
 
+#include "storage/kafka/topics/topics.h"
 #include "storage/kafka/transactions/transactions.h"
 #include "storage/log/isolation.h"
 
@@ -74,8 +75,10 @@ struct transaction {
 TAILQ_HEAD(transaction_list, transaction);
 
 struct transactions {
-    struct broker *broker;
+    struct broker_context *broker;
     struct spool *spool;
+    struct groups *groups; // take the offsets that transactions commit
+    struct transactions_figures figures;
     void *tree; // of tsearch()
     // Transactions that are open or have something to write, and the others by their last use.
     struct transaction_list active, idle;
