@@ -4,8 +4,6 @@
 #include "base/number.h"
 #include "storage/kafka/groups/groups_priv.h"
 
-#define SWEEP_MS 60000 // how often a group is looked through for what is too old
-
 // Marks the topics of `owner` that a subscription names. ConsumerProtocolSubscription.json begins
 // with a version and the topic names. Returns false if the subscription is malformed.
 static bool mark_subscription(const struct groups *groups, const void *owner,
@@ -291,11 +289,6 @@ static void end_unused(struct groups *groups, struct group *group)
     write->is_change = true;
     write->fail = fail_delete;
     group_change_finish(groups, write);
-}
-
-void group_sweep_later(struct groups *groups, struct group *group)
-{
-    timer_start(&groups->wheel, &group->sweep, group_after_ms(groups, SWEEP_MS));
 }
 
 void group_sweep_due(struct timer *timer, uint64_t now_ns, void *context)

@@ -110,6 +110,8 @@ struct group {
     struct timer sweep;
 };
 
+typedef void group_timeout(struct timer *timer, uint64_t now_ns, void *context);
+
 struct groups {
     struct groups_options options;
     struct groups_figures figures;
@@ -117,6 +119,8 @@ struct groups {
     int64_t retention_start_ms; // see groups_restart_retention()
     struct random random;
     struct timer_wheel wheel;
+    // The files that create groups and members report their timeouts upwards through these.
+    group_timeout *rebalance_due, *session_due, *sweep_due;
     struct group *first;
     struct group_name **names; // buckets
     uint64_t name_mask;
@@ -181,6 +185,7 @@ struct group_write *group_change_create(struct groups *groups, struct group *gro
 
 // Queues it, or answers at once where there is nothing to store.
 void group_change_finish(struct groups *groups, struct group_write *write);
+void group_change_answer(struct groups *groups, struct group_write *write, bool lasts);
 
 // The next record of a write. What is too large, or gets no memory, fails the write's arena.
 void group_record_offset(struct group_write *write, const struct group *group, struct span topic,
@@ -270,8 +275,7 @@ void group_members_told(struct groups *groups, struct group_write *write, bool l
 
 // Everybody is told his part, or that there is none.
 void group_settle(struct groups *groups, struct group *group, enum kafka_error error);
-void group_rebalance_due(struct timer *timer, uint64_t now_ns, void *context);
-void group_session_due(struct timer *timer, uint64_t now_ns, void *context);
+group_timeout group_rebalance_due, group_session_due;
 
 // Offsets.
 void group_commit(struct groups *groups, const struct kafka_offset_commit_request *request,
@@ -307,7 +311,7 @@ void group_offsets_delete(struct groups *groups, const struct kafka_offset_delet
 void group_delete(struct groups *groups, const struct kafka_delete_groups_request *request,
                   struct groups_waiter *waiter);
 void group_forget_missing(struct groups *groups, struct group *group); // topics
-void group_sweep_due(struct timer *timer, uint64_t now_ns, void *context);
+group_timeout group_sweep_due;
 void group_sweep_later(struct groups *groups, struct group *group);
 
 // What administrators see.

@@ -145,7 +145,7 @@ struct member *group_member_create(struct groups *groups, struct group *group,
     group->member_count++;
     groups->figures.members++;
     group_name_add(groups, &member->name);
-    timer_init(&member->session, group_session_due);
+    timer_init(&member->session, groups->session_due);
     return member;
 }
 
