@@ -25,15 +25,16 @@ static void finish_one(struct changes *changes)
         broker_answer(changes->exchange, &changes->created, 0); // written as the request's API
 }
 
-void change_refuse(struct change *change, int16_t error, const char *format, ...)
+bool change_refuse(struct change *change, int16_t error, const char *format, ...)
 {
     *change->error_code = error;
     if (!change->error_message)
-        return;
+        return false;
     va_list arguments;
     va_start(arguments, format);
     *change->error_message = broker_message_v(change->changes->exchange, format, arguments);
     va_end(arguments);
+    return false;
 }
 
 static void refuse_by_log(struct change *change, enum error error)
@@ -63,9 +64,7 @@ void change_submit(struct change *change, enum error error)
 bool change_is_authorized(struct change *change, struct span name)
 {
     int16_t error = broker_check_topic(change->changes->exchange, CONFIG_RIGHT_ADMIN, name);
-    if (error)
-        change_refuse(change, error, BROKER_NOT_AUTHORIZED);
-    return !error;
+    return !error || change_refuse(change, error, BROKER_NOT_AUTHORIZED);
 }
 
 const struct topic *change_find_topic(struct change *change, struct span name)
@@ -85,10 +84,8 @@ const struct topic *change_find_topic(struct change *change, struct span name)
 bool change_fits(struct change *change, const struct spool_topic *topic, int16_t error)
 {
     char errbuf[ERRBUF_SIZE];
-    if (!spool_check_topic(change_spool(change), topic, errbuf))
-        return true;
-    change_refuse(change, error, "%s", errbuf);
-    return false;
+    return !spool_check_topic(change_spool(change), topic, errbuf) ||
+           change_refuse(change, error, "%s", errbuf);
 }
 
 static void deadline_passed(struct timer *timer, uint64_t now_ns, void *context)

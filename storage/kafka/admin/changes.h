@@ -50,7 +50,8 @@ void changes_run(struct changes *changes, change_start *start);
 // Stops waiting for room: the client is gone.
 void changes_cancel(struct broker_exchange *exchange);
 
-__attribute__((format(printf, 3, 4))) void change_refuse(struct change *change, int16_t error,
+// Returns false, so that a check can return its result.
+__attribute__((format(printf, 3, 4))) bool change_refuse(struct change *change, int16_t error,
                                                          const char *format, ...);
 
 // Takes the result of a call to the log that was given `change->waiter`.

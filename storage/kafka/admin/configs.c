@@ -11,25 +11,19 @@ static bool apply(struct change *change, const struct kafka_config_change *entry
 {
     char errbuf[ERRBUF_SIZE];
     enum topic_key key;
-    if (entry->operation < TOPIC_SET || entry->operation > TOPIC_SUBTRACT) {
-        change_refuse(change, KAFKA_ERROR_INVALID_REQUEST, "Unknown config operation %d.",
-                      entry->operation);
-        return false;
-    }
+    if (entry->operation < TOPIC_SET || entry->operation > TOPIC_SUBTRACT)
+        return change_refuse(change, KAFKA_ERROR_INVALID_REQUEST, "Unknown config operation %d.",
+                             entry->operation);
     bool is_known = topic_key_find(entry->name, &key, errbuf);
     // As in Kafka. MirrorMaker 2 deletes every setting that its source lists with a default.
     if (!is_known && entry->operation == TOPIC_DELETE)
         return true;
     if (!is_known || !topic_settings_change(settings, key, (enum topic_operation)entry->operation,
-                                            entry->value, errbuf)) {
-        change_refuse(change, KAFKA_ERROR_INVALID_CONFIG, "%s", errbuf);
-        return false;
-    }
-    if (*seen >> key & 1) {
-        change_refuse(change, KAFKA_ERROR_INVALID_REQUEST, "The request names %s more than once.",
-                      topic_configs[key].name);
-        return false;
-    }
+                                            entry->value, errbuf))
+        return change_refuse(change, KAFKA_ERROR_INVALID_CONFIG, "%s", errbuf);
+    if (*seen >> key & 1)
+        return change_refuse(change, KAFKA_ERROR_INVALID_REQUEST,
+                             "The request names %s more than once.", topic_configs[key].name);
     *seen |= UINT64_C(1) << key;
     return true;
 }
@@ -38,10 +32,8 @@ static bool check(struct change *change, const struct topic_settings *settings)
 {
     char errbuf[ERRBUF_SIZE];
     struct spool_limits limits = spool_limits(change_spool(change));
-    if (topic_settings_check(settings, &limits, errbuf))
-        return true;
-    change_refuse(change, KAFKA_ERROR_INVALID_CONFIG, "%s", errbuf);
-    return false;
+    return topic_settings_check(settings, &limits, errbuf) ||
+           change_refuse(change, KAFKA_ERROR_INVALID_CONFIG, "%s", errbuf);
 }
 
 bool configs_read(struct change *change, const struct kafka_config_value *items, uint32_t count,

@@ -33,11 +33,9 @@ static bool check_name(struct change *change, const struct request_key *key)
 static bool check_replicas(struct change *change, struct span topic, const int32_t *brokers,
                            uint32_t count)
 {
-    if (count == 0) {
-        change_refuse(change, KAFKA_ERROR_INVALID_REPLICA_ASSIGNMENT,
-                      "Each partition must be assigned to a broker.");
-        return false;
-    }
+    if (count == 0)
+        return change_refuse(change, KAFKA_ERROR_INVALID_REPLICA_ASSIGNMENT,
+                             "Each partition must be assigned to a broker.");
     return (count == 1 && brokers[0] == change->changes->exchange->broker->options.node) ||
            configs_accept_replicas(change, topic, KAFKA_ERROR_INVALID_REPLICA_ASSIGNMENT,
                                    "An assignment other than to broker 1 alone");
@@ -46,24 +44,20 @@ static bool check_replicas(struct change *change, struct span topic, const int32
 static bool check_assignments(struct change *change, const struct kafka_creatable_topic *asked)
 {
     uint32_t count = asked->assignments.count;
-    if (asked->num_partitions != -1 || asked->replication_factor != -1) {
-        change_refuse(change, KAFKA_ERROR_INVALID_REQUEST,
-                      "With a replica assignment, the partition count and the replication factor "
-                      "must be -1.");
-        return false;
-    }
+    if (asked->num_partitions != -1 || asked->replication_factor != -1)
+        return change_refuse(
+            change, KAFKA_ERROR_INVALID_REQUEST,
+            "With a replica assignment, the partition count and the replication factor "
+            "must be -1.");
     bool *seen = broker_take(change->changes->exchange, count * sizeof(*seen));
-    if (!seen) {
-        change_refuse(change, KAFKA_ERROR_REQUEST_TIMED_OUT, "The broker is out of memory.");
-        return false;
-    }
+    if (!seen)
+        return change_refuse(change, KAFKA_ERROR_REQUEST_TIMED_OUT, "The broker is out of memory.");
     for (uint32_t i = 0; i < count; i++) {
         const struct kafka_replica_assignment *item = &asked->assignments.items[i];
-        if ((uint32_t)item->index >= count || seen[item->index]) {
-            change_refuse(change, KAFKA_ERROR_INVALID_REPLICA_ASSIGNMENT,
-                          "The assignment must name each partition from 0 to %u once.", count - 1);
-            return false;
-        }
+        if ((uint32_t)item->index >= count || seen[item->index])
+            return change_refuse(change, KAFKA_ERROR_INVALID_REPLICA_ASSIGNMENT,
+                                 "The assignment must name each partition from 0 to %u once.",
+                                 count - 1);
         seen[item->index] = true;
         if (!check_replicas(change, asked->name, item->broker_ids.items, item->broker_ids.count))
             return false;
@@ -161,18 +155,14 @@ void broker_create_topics(struct broker_exchange *exchange)
 static bool resolve_id(struct change *change, struct kafka_deleted_topic *result)
 {
     bool has_id = !span_is_zero(span_of(&result->topic_id, sizeof(result->topic_id)));
-    if (has_id == (result->name.data != NULL)) {
-        change_refuse(change, KAFKA_ERROR_INVALID_REQUEST,
-                      "Give either the topic's name or its id.");
-        return false;
-    }
+    if (has_id == (result->name.data != NULL))
+        return change_refuse(change, KAFKA_ERROR_INVALID_REQUEST,
+                             "Give either the topic's name or its id.");
     if (!has_id)
         return true;
     const struct topic *topic = spool_find_topic_id(change_spool(change), result->topic_id.bytes);
-    if (!topic) {
-        change_refuse(change, KAFKA_ERROR_UNKNOWN_TOPIC_ID, "No topic has this id.");
-        return false;
-    }
+    if (!topic)
+        return change_refuse(change, KAFKA_ERROR_UNKNOWN_TOPIC_ID, "No topic has this id.");
     if (!change_is_authorized(change, spool_topic_view(topic).name))
         return false; // before the response has the name
     result->name = broker_copy(change->changes->exchange, spool_topic_view(topic).name);
@@ -198,7 +188,7 @@ static void delete_topic(struct change *change, uint32_t item)
     change->error_code = &result->error_code;
     change->error_message = &result->error_message;
     if (changes->keys[item].duplicated)
-        return change_refuse(change, KAFKA_ERROR_INVALID_REQUEST, DUPLICATE_TOPIC);
+        return (void)change_refuse(change, KAFKA_ERROR_INVALID_REQUEST, DUPLICATE_TOPIC);
     const struct topic *topic =
         resolve_id(change, result) ? change_find_topic(change, result->name) : NULL;
     if (!topic)
@@ -236,19 +226,16 @@ void broker_delete_topics(struct coordinator *coordinator, struct broker_exchang
 static bool check_growth(struct change *change, const struct kafka_create_partitions_topic *asked,
                          uint32_t partitions)
 {
-    if (asked->count <= (int32_t)partitions) {
-        change_refuse(change, KAFKA_ERROR_INVALID_PARTITIONS,
-                      "The topic has %u partitions already. The new count must be higher, not %d.",
-                      partitions, asked->count);
-        return false;
-    }
+    if (asked->count <= (int32_t)partitions)
+        return change_refuse(
+            change, KAFKA_ERROR_INVALID_PARTITIONS,
+            "The topic has %u partitions already. The new count must be higher, not %d.",
+            partitions, asked->count);
     // Some clients send an empty list instead of a null one.
     uint32_t added = (uint32_t)asked->count - partitions, assigned = asked->assignments.count;
-    if (assigned > 0 && assigned != added) {
-        change_refuse(change, KAFKA_ERROR_INVALID_REPLICA_ASSIGNMENT,
-                      "The request adds %u partitions but assigns %u.", added, assigned);
-        return false;
-    }
+    if (assigned > 0 && assigned != added)
+        return change_refuse(change, KAFKA_ERROR_INVALID_REPLICA_ASSIGNMENT,
+                             "The request adds %u partitions but assigns %u.", added, assigned);
     for (uint32_t i = 0; i < assigned; i++) {
         const struct kafka_create_partitions_assignment *item = &asked->assignments.items[i];
         if (!check_replicas(change, asked->name, item->broker_ids.items, item->broker_ids.count))
@@ -269,7 +256,7 @@ static void add_partitions(struct change *change, uint32_t item)
     change->error_code = &result->error_code;
     change->error_message = &result->error_message;
     if (changes->keys[item].duplicated)
-        return change_refuse(change, KAFKA_ERROR_INVALID_REQUEST, DUPLICATE_TOPIC);
+        return (void)change_refuse(change, KAFKA_ERROR_INVALID_REQUEST, DUPLICATE_TOPIC);
     const struct topic *found = change_find_topic(change, asked->name);
     if (!found)
         return;

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/queue.h>
 
 #include "base/check.h"
 #include "base/hash/random.h"
@@ -16,17 +17,14 @@
 #define KEY_TRANSACTION 1
 #define FIND_SEVERAL    4 // FindCoordinator's first version with a list of keys
 
-static const struct span topic_name = {(const uint8_t *)SPOOL_OFFSETS_TOPIC,
-                                       sizeof(SPOOL_OFFSETS_TOPIC) - 1};
-
 // A request on its way through the coordinator.
 struct question {
     struct groups_waiter waiter; // first
     struct coordinator *coordinator;
     struct broker_exchange *exchange;
-    struct question *next;  // answered and not told yet, or deferred
-    struct question **link; // while it is deferred, else NULL
-    uint64_t after_writes;  // it is deferred until so many writes have ended
+    struct question *next;      // answered and not told yet
+    TAILQ_ENTRY(question) link; // while it is deferred
+    uint64_t after_writes;      // it is deferred until so many writes have ended; 0: it is not
 };
 
 // Records on their way to the log.
@@ -44,7 +42,7 @@ struct coordinator {
     struct groups *groups;
     struct timer timer;
     struct question *answered;
-    struct question *deferred, **deferred_end; // in the order of arrival
+    TAILQ_HEAD(, question) deferred; // in the order of arrival
     uint64_t writes_begun, writes_ended;
     struct storing *waiting, **waiting_end; // in the order in which they are to be appended
     struct spool_waiter room;
@@ -74,19 +72,10 @@ static bool must_defer(const struct coordinator *coordinator, const struct kafka
            coordinator->writes_ended < coordinator->writes_begun;
 }
 
-static void defer(struct coordinator *coordinator, struct question *question)
-{
-    question->after_writes = coordinator->writes_begun;
-    question->link = coordinator->deferred_end;
-    *question->link = question;
-    coordinator->deferred_end = &question->next;
-}
-
 static void undefer(struct coordinator *coordinator, struct question *question)
 {
-    *question->link = question->next;
-    *(question->next ? &question->next->link : &coordinator->deferred_end) = question->link;
-    question->link = NULL;
+    TAILQ_REMOVE(&coordinator->deferred, question, link);
+    question->after_writes = 0;
 }
 
 static void stored(struct spool_append *append, enum error error)
@@ -96,9 +85,9 @@ static void stored(struct spool_append *append, enum error error)
     groups_write_end(coordinator->groups, broker_now(coordinator->broker), storing->write, !error);
     coordinator->writes_ended++;
     free(storing);
-    while (coordinator->deferred &&
-           coordinator->deferred->after_writes <= coordinator->writes_ended) {
-        struct question *question = coordinator->deferred;
+    struct question *question;
+    while ((question = TAILQ_FIRST(&coordinator->deferred)) &&
+           question->after_writes <= coordinator->writes_ended) {
         undefer(coordinator, question);
         handle(coordinator, question);
     }
@@ -123,7 +112,7 @@ static void topic_created(struct spool_waiter *waiter, enum error error)
 static struct partition *find_partition(struct coordinator *coordinator, enum error *error)
 {
     struct spool *spool = coordinator_spool(coordinator);
-    struct partition *partition = spool_partition(spool, topic_name, 0);
+    struct partition *partition = spool_partition(spool, span_of_string(SPOOL_OFFSETS_TOPIC), 0);
     if (partition || coordinator->creating)
         return coordinator->creating ? NULL : partition;
     const struct spool_topic options = broker_offsets_topic();
@@ -256,9 +245,10 @@ void coordinator_ask(struct coordinator *coordinator, struct broker_exchange *ex
     question->exchange = exchange;
     exchange->state = question;
     take_writes(coordinator); // within go_on(), an earlier request may have left some
-    if (must_defer(coordinator, &exchange->request))
-        defer(coordinator, question);
-    else
+    if (must_defer(coordinator, &exchange->request)) {
+        question->after_writes = coordinator->writes_begun;
+        TAILQ_INSERT_TAIL(&coordinator->deferred, question, link);
+    } else
         handle(coordinator, question);
     go_on(coordinator);
 }
@@ -270,7 +260,7 @@ void coordinator_cancel(struct broker_exchange *exchange)
     struct question *question = exchange->state;
     if (!question || exchange->output.piece_count > 0 || exchange->output.failed)
         return; // it is about to be told
-    if (question->link)
+    if (question->after_writes > 0)
         undefer(question->coordinator, question);
     groups_cancel(&question->waiter);
     exchange->state = NULL;
@@ -311,7 +301,7 @@ struct coordinator *coordinator_create(struct broker_context *broker)
     options.context = broker;
     made->broker = broker;
     made->waiting_end = &made->waiting;
-    made->deferred_end = &made->deferred;
+    TAILQ_INIT(&made->deferred);
     timer_init(&made->timer, expired);
     if (!groups_create(&options, broker_now(broker), &made->groups))
         return made;

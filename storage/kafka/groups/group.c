@@ -24,11 +24,7 @@ struct group *group_create(struct groups *groups, struct span id)
     timer_init(&group->sweep, groups->sweep_due);
     group_sweep_later(groups, group);
     group->members_end = &group->members;
-    group->next = groups->first;
-    group->link = &groups->first;
-    if (group->next)
-        group->next->link = &group->next;
-    groups->first = group;
+    LINK_INSERT(group, &groups->first);
     groups->figures.groups++;
     return group;
 }
@@ -39,9 +35,7 @@ void group_destroy(struct groups *groups, struct group *group)
     group_offsets_clear(groups, group);
     timer_cancel(&groups->wheel, &group->rebalance);
     timer_cancel(&groups->wheel, &group->sweep);
-    *group->link = group->next;
-    if (group->next)
-        group->next->link = group->link;
+    LINK_REMOVE(group);
     group_name_remove(groups, &group->name);
     group_free(groups, group->protocol_type.data);
     group_free(groups, group->protocol.data);

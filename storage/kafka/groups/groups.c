@@ -74,32 +74,23 @@ static void handle(struct groups *groups, const struct kafka_request *request,
 {
     switch (request->header.api) {
     case KAFKA_JOIN_GROUP:
-        group_join(groups, request, client_host, waiter);
-        break;
+        return group_join(groups, request, client_host, waiter);
     case KAFKA_SYNC_GROUP:
-        group_sync(groups, request->sync_group, waiter);
-        break;
+        return group_sync(groups, request->sync_group, waiter);
     case KAFKA_HEARTBEAT:
-        group_heartbeat(groups, request->heartbeat, waiter);
-        break;
+        return group_heartbeat(groups, request->heartbeat, waiter);
     case KAFKA_LEAVE_GROUP:
-        group_leave(groups, request->leave_group, waiter);
-        break;
+        return group_leave(groups, request->leave_group, waiter);
     case KAFKA_OFFSET_COMMIT:
-        group_commit(groups, request->offset_commit, waiter);
-        break;
+        return group_commit(groups, request->offset_commit, waiter);
     case KAFKA_OFFSET_FETCH:
-        group_offsets_fetch(groups, request->offset_fetch, waiter);
-        break;
+        return group_offsets_fetch(groups, request->offset_fetch, waiter);
     case KAFKA_OFFSET_DELETE:
-        group_offsets_delete(groups, request->offset_delete, waiter);
-        break;
+        return group_offsets_delete(groups, request->offset_delete, waiter);
     case KAFKA_DESCRIBE_GROUPS:
-        group_describe(groups, request->describe_groups, waiter);
-        break;
+        return group_describe(groups, request->describe_groups, waiter);
     case KAFKA_LIST_GROUPS:
-        group_list(groups, request->list_groups, waiter);
-        break;
+        return group_list(groups, request->list_groups, waiter);
     default:
         CHECK(request->header.api == KAFKA_DELETE_GROUPS);
         group_delete(groups, request->delete_groups, waiter);
@@ -117,8 +108,7 @@ void groups_handle(struct groups *groups, struct groups_now now,
         api != KAFKA_LEAVE_GROUP && api != KAFKA_OFFSET_DELETE && api != KAFKA_DELETE_GROUPS;
     waiter->held = NULL;
     waiter->version = request->header.version;
-    if (!group_refuse_membership(request, waiter))
-        handle(groups, request, client_host, waiter);
+    handle(groups, request, client_host, waiter);
     groups->is_limited = false;
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/containers/container.h"
+#include "base/containers/link.h"
 #include "base/containers/timer.h"
 #include "base/hash/random.h"
 #include "base/os/clock.h"
@@ -84,16 +85,16 @@ struct topic_offset {
 };
 
 struct group_topic {
-    struct group_name name;           // first
-    struct group_topic *next, **link; // of the group's
-    struct topic_offset *offsets;     // owned, by index
+    struct group_name name;         // first
+    struct group_topic *next, **at; // of the group's
+    struct topic_offset *offsets;   // owned, by index
     uint32_t count, room;
     bool is_subscribed; // as it was found last
 };
 
 struct group {
     struct group_name name; // first
-    struct group *next, **link;
+    struct group *next, **at;
     enum group_state state;
     int32_t generation;
     int32_t unstored; // generations that may have begun after the last one that is stored
@@ -320,7 +321,3 @@ void group_describe(struct groups *groups, const struct kafka_describe_groups_re
                     struct groups_waiter *waiter);
 void group_list(struct groups *groups, const struct kafka_list_groups_request *request,
                 struct groups_waiter *waiter);
-
-// group_rights.c: returns true if it has answered a JoinGroup, SyncGroup, Heartbeat or LeaveGroup
-// with GROUP_AUTHORIZATION_FAILED.
-bool group_refuse_membership(const struct kafka_request *request, struct groups_waiter *waiter);

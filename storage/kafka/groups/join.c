@@ -8,6 +8,12 @@
 #define REQUIRES_ID       4 // JoinGroup's first version in which members join by an id (KIP-394)
 #define LEAVES_BY_MEMBERS 3 // LeaveGroup's first version for several
 
+// The check comes first, so that no error shows whether the group exists.
+static enum kafka_error check_right(const struct groups_waiter *waiter, struct span group_id)
+{
+    return principal_check(waiter->principal, CONFIG_RIGHT_READ, CONFIG_GROUP, group_id);
+}
+
 // `member` is who joins anew, or the one whose place a static member takes; NULL: a new one.
 static enum kafka_error check_join(struct groups *groups, const struct group *group,
                                    const struct kafka_join_group_request *request,
@@ -142,10 +148,8 @@ static void await_generation(struct groups *groups, struct member *member, bool 
     hold_joining(member, waiter);
     group_member_heard(groups, member);
     group->has_newcomer = true;
-    if (group->state == GROUP_PREPARING_REBALANCE) {
-        group_joining_check(groups, group);
-        return;
-    }
+    if (group->state == GROUP_PREPARING_REBALANCE)
+        return group_joining_check(groups, group);
     bool goes_on = is_replacement && group->state == GROUP_STABLE &&
                    span_equal(group_protocol_elect(group), group->protocol);
     if (!goes_on || !group_members_tell(groups, group))
@@ -184,11 +188,12 @@ void group_join(struct groups *groups, const struct kafka_request *request, stru
     const struct kafka_join_group_request *join = request->join_group;
     struct group *group = group_find(groups, join->group_id);
     struct member *member = NULL, *old = NULL;
-    enum kafka_error error = check_join(groups, group, join, &old);
-    if (error) {
-        group_join_refuse(waiter, join->member_id, error);
-        return;
-    }
+    enum kafka_error error = check_right(waiter, join->group_id);
+    if (error)
+        return group_join_refuse(waiter, (struct span){0}, error);
+    error = check_join(groups, group, join, &old);
+    if (error)
+        return group_join_refuse(waiter, join->member_id, error);
     group = group ? group : group_create(groups, join->group_id);
     if (join->member_id.size > 0)
         member = old;
@@ -242,7 +247,9 @@ void group_sync(struct groups *groups, const struct kafka_sync_group_request *re
 {
     struct group *group = group_find(groups, request->group_id);
     struct member *member;
-    enum kafka_error error = check_sync(groups, group, request, &member);
+    enum kafka_error error = check_right(waiter, request->group_id);
+    if (!error)
+        error = check_sync(groups, group, request, &member);
     if (error) {
         struct kafka_sync_group_response answer = {.error_code = (int16_t)error};
         waiter->answer(waiter, &answer);
@@ -269,10 +276,12 @@ void group_heartbeat(struct groups *groups, const struct kafka_heartbeat_request
 {
     const struct group *group = group_find(groups, request->group_id);
     struct member *member;
-    enum kafka_error error =
-        group_member_check(groups, group, request->member_id, request->group_instance_id, &member);
-    if (request->group_id.size == 0)
+    enum kafka_error error = check_right(waiter, request->group_id);
+    if (!error && request->group_id.size == 0)
         error = KAFKA_ERROR_INVALID_GROUP_ID;
+    if (!error)
+        error = group_member_check(groups, group, request->member_id, request->group_instance_id,
+                                   &member);
     if (!error && request->generation_id != group->generation)
         error = KAFKA_ERROR_ILLEGAL_GENERATION;
     if (!error) {
@@ -306,14 +315,14 @@ void group_leave(struct groups *groups, const struct kafka_leave_group_request *
     const struct group *group = group_find(groups, request->group_id);
     struct group_arena arena = {.groups = groups};
     struct kafka_leave_group_response answer = {0};
-    if (request->group_id.size == 0)
+    if (check_right(waiter, request->group_id))
+        answer.error_code = KAFKA_ERROR_GROUP_AUTHORIZATION_FAILED;
+    else if (request->group_id.size == 0)
         answer.error_code = KAFKA_ERROR_INVALID_GROUP_ID;
     else if (group && group->state == GROUP_DEAD)
         answer.error_code = KAFKA_ERROR_COORDINATOR_NOT_AVAILABLE;
-    if (answer.error_code) {
-        waiter->answer(waiter, &answer);
-        return;
-    }
+    if (answer.error_code)
+        return waiter->answer(waiter, &answer);
     uint32_t count = request->members.count;
     struct kafka_leave_group_result *results = group_arena_take(&arena, count, sizeof(*results));
     if (waiter->version < LEAVES_BY_MEMBERS)

@@ -147,10 +147,7 @@ void group_name_add(struct groups *groups, struct group_name *name)
 
 void group_name_remove(struct groups *groups, struct group_name *name)
 {
-    struct group_name **at = name_bucket(groups, name->owner, name->text);
-    while (*at != name)
-        at = &(*at)->next;
-    *at = name->next;
+    LINK_FIND_AND_REMOVE(name, name_bucket(groups, name->owner, name->text));
 }
 
 struct group_name *group_name_find(const struct groups *groups, const void *owner, struct span text)

@@ -15,6 +15,5 @@ kafka_sources += files(
   'protocols.c',
   'rebalance.c',
   'records.c',
-  'rights.c',
   'writes.c',
 )

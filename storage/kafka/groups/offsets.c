@@ -37,20 +37,14 @@ static struct group_topic *add_topic(struct groups *groups, struct group *group,
         return NULL;
     uint8_t *at = (uint8_t *)(topic + 1);
     topic->name = (struct group_name){.owner = &group->topics, .text = group_copy(&at, name)};
-    topic->next = group->topics;
-    topic->link = &group->topics;
-    if (topic->next)
-        topic->next->link = &topic->next;
-    group->topics = topic;
+    LINK_INSERT(topic, &group->topics);
     group_name_add(groups, &topic->name);
     return topic;
 }
 
 static void remove_topic(struct groups *groups, struct group_topic *topic)
 {
-    *topic->link = topic->next;
-    if (topic->next)
-        topic->next->link = topic->link;
+    LINK_REMOVE(topic);
     group_name_remove(groups, &topic->name);
     group_free(groups, topic->offsets);
     group_free(groups, topic);

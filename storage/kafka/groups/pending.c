@@ -9,7 +9,7 @@ struct pending_offset {
     struct group *group;
     struct groups_pending *pending;
     struct groups_record record;
-    struct pending_offset *next, **link;               // of its transaction
+    struct pending_offset *next, **at;                 // of its transaction
     struct pending_offset *next_of_all, **link_of_all; // of all transactions
 };
 
@@ -51,9 +51,7 @@ static struct pending_offset *find(const struct groups *groups,
 
 static void remove_offset(struct groups *groups, struct pending_offset *offset)
 {
-    *offset->link = offset->next;
-    if (offset->next)
-        offset->next->link = offset->link;
+    LINK_REMOVE(offset);
     *offset->link_of_all = offset->next_of_all;
     if (offset->next_of_all)
         offset->next_of_all->link_of_all = offset->link_of_all;
@@ -67,13 +65,11 @@ static void remove_offset(struct groups *groups, struct pending_offset *offset)
 static void link_offset(struct groups *groups, struct pending_offset *offset)
 {
     struct groups_pending *pending = offset->pending;
-    offset->link = &pending->first;
-    if ((offset->next = pending->first))
-        offset->next->link = &offset->next;
+    LINK_INSERT(offset, &pending->first);
     offset->link_of_all = &groups->pending;
     if ((offset->next_of_all = groups->pending))
         offset->next_of_all->link_of_all = &offset->next_of_all;
-    pending->first = groups->pending = offset;
+    groups->pending = offset;
     pending->count++;
     pending->size += offset->record.key.size + offset->record.value.size;
     offset->group->changes++;

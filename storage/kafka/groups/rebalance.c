@@ -91,14 +91,10 @@ static void end_joining(struct groups *groups, struct group *group)
         group->leader = first;
     bool is_empty = !group_has_others(group, NULL);
     if (!is_empty &&
-        (!first || !group_text_set(groups, &group->protocol, group_protocol_elect(group)))) {
-        timer_start(&groups->wheel, &group->rebalance, rebalance_ends_ns(groups, group));
-        return;
-    }
-    if (group->unstored == GENERATIONS_UNSTORED) {
-        leap(groups, group);
-        return;
-    }
+        (!first || !group_text_set(groups, &group->protocol, group_protocol_elect(group))))
+        return timer_start(&groups->wheel, &group->rebalance, rebalance_ends_ns(groups, group));
+    if (group->unstored == GENERATIONS_UNSTORED)
+        return leap(groups, group);
     timer_cancel(&groups->wheel, &group->rebalance);
     group->generation = generation_after(group, 1);
     group->unstored++;
@@ -117,14 +113,10 @@ void group_members_told(struct groups *groups, struct group_write *write, bool l
     group->told = NULL;
     enum kafka_error error = lasts ? KAFKA_ERROR_NONE : KAFKA_ERROR_COORDINATOR_NOT_AVAILABLE;
     group->unstored = lasts ? 0 : group->unstored;
-    if (lasts && group->state == GROUP_PREPARING_REBALANCE) {
-        end_joining(groups, group);
-        return;
-    }
-    if (group->state == GROUP_COMPLETING_REBALANCE) {
-        group_settle(groups, group, error);
-        return;
-    }
+    if (lasts && group->state == GROUP_PREPARING_REBALANCE)
+        return end_joining(groups, group);
+    if (group->state == GROUP_COMPLETING_REBALANCE)
+        return group_settle(groups, group, error);
     for (struct member *member = group->members; member; member = member->next) {
         if (lasts)
             group_join_answer(groups, member);
@@ -209,10 +201,8 @@ void group_session_due(struct timer *timer, uint64_t now_ns, void *context)
 {
     struct groups *groups = context;
     struct member *member = CONTAINER_OF(timer, struct member, session);
-    if (member->joining || member->syncing) {
-        group_member_heard(groups, member);
-        return;
-    }
+    if (member->joining || member->syncing)
+        return group_member_heard(groups, member);
     groups->figures.expired_members++;
     group_member_drop(groups, member);
 }

@@ -155,36 +155,25 @@ static struct group *find_or_create(struct groups *groups, struct span id)
 
 static enum error load_offset(struct groups *groups, struct span key_bytes, struct span bytes)
 {
-    uint64_t memory[2][16];
-    const struct kafka_offset_commit_key *key;
+    uint64_t memory[16];
+    struct kafka_offset_commit_key key;
     const struct kafka_offset_commit_value *value;
-    enum error error =
-        decode(key_bytes, kafka_offset_commit_key_find(), OFFSET_KEY_VERSION,
-               (struct kafka_arena){(uint8_t *)memory[0], sizeof(memory[0])}, (const void **)&key);
+    enum error error = group_offset_key_read(key_bytes, &key);
     if (error)
         return error;
     if (!bytes.data) {
-        struct group *group = group_find(groups, key->group_id);
+        struct group *group = group_find(groups, key.group_id);
         if (group)
-            group_offset_remove(groups, group, key->topic, key->index);
+            group_offset_remove(groups, group, key.topic, key.index);
         return ERROR_NONE;
     }
     error = decode(bytes, kafka_offset_commit_value_find(), OFFSET_VALUE_VERSION,
-                   (struct kafka_arena){(uint8_t *)memory[1], sizeof(memory[1])},
-                   (const void **)&value);
+                   (struct kafka_arena){(uint8_t *)memory, sizeof(memory)}, (const void **)&value);
     if (error)
         return error;
-    struct group *group = find_or_create(groups, key->group_id);
-    bool done = group && group_offset_set(groups, group, key->topic, key->index, value);
+    struct group *group = find_or_create(groups, key.group_id);
+    bool done = group && group_offset_set(groups, group, key.topic, key.index, value);
     return done ? ERROR_NONE : ERROR_NO_MEMORY;
-}
-
-// A group's tombstone comes after those of its offsets.
-static void end_group(struct groups *groups, struct span id)
-{
-    struct group *group = group_find(groups, id);
-    if (group)
-        group_destroy(groups, group);
 }
 
 static enum error load_members(struct groups *groups, struct span id, struct span bytes)
@@ -217,7 +206,9 @@ static enum error load_group(struct groups *groups, struct span key_bytes, struc
         return error;
     if (bytes.data)
         return load_members(groups, key->group_id, bytes);
-    end_group(groups, key->group_id);
+    struct group *group = group_find(groups, key->group_id);
+    if (group)
+        group_destroy(groups, group); // its tombstone comes after those of its offsets
     return ERROR_NONE;
 }
 

@@ -67,10 +67,8 @@ struct group_write *group_change_create(struct groups *groups, struct group *gro
 
 void group_change_finish(struct groups *groups, struct group_write *write)
 {
-    if (!write->arena.failed && write->records.count > 0) {
-        group_write_queue(groups, write);
-        return;
-    }
+    if (!write->arena.failed && write->records.count > 0)
+        return group_write_queue(groups, write);
     group_change_answer(groups, write, true);
     group_write_free(write);
 }

@@ -3,6 +3,7 @@
 // with, and nobody is refused because many ask at once.
 #include <stdlib.h>
 
+#include "base/containers/link.h"
 #include "base/log.h"
 #include "storage/kafka/request/response.h"
 
@@ -112,12 +113,9 @@ bool memory_wait(struct broker_exchange *exchange)
 
 bool memory_cancel(struct broker_exchange *exchange)
 {
-    struct broker_exchange **at = &exchange->broker->memory.waiting;
     if (!exchange->waits)
         return false;
-    while (*at != exchange)
-        at = &(*at)->next;
-    *at = exchange->next;
+    LINK_FIND_AND_REMOVE(exchange, &exchange->broker->memory.waiting);
     exchange->waits = false;
     return true;
 }
