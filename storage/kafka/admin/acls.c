@@ -51,7 +51,7 @@ static bool resource_matches(const struct kafka_describe_acls_request *filter,
     // MATCH selects the patterns that apply to a name.
     if (resource->pattern_type == PATTERN_PREFIXED && wanted.size > name.size)
         wanted.size = name.size;
-    return text_matches(wanted, name) || span_equal(name, broker_text("*"));
+    return text_matches(wanted, name) || span_equal(name, span_of_string("*"));
 }
 
 static void add_patterns(struct search *search, int8_t type, int8_t operation,
@@ -60,13 +60,13 @@ static void add_patterns(struct search *search, int8_t type, int8_t operation,
     if (!code_matches(search->filter->operation, operation))
         return;
     for (uint32_t i = 0; i < count; i++) {
-        struct span name = broker_text(patterns[i]);
+        struct span name = span_of_string(patterns[i]);
         bool is_prefix = name.size > 1 && name.data[name.size - 1] == '*';
         const struct binding binding = {
             .resource = {.resource_type = type,
                          .resource_name = span_of(name.data, name.size - is_prefix),
                          .pattern_type = is_prefix ? PATTERN_PREFIXED : PATTERN_LITERAL},
-            .acl = {search->principal, broker_text("*"), operation, PERMISSION_ALLOW}};
+            .acl = {search->principal, span_of_string("*"), operation, PERMISSION_ALLOW}};
         if (!resource_matches(search->filter, &binding.resource))
             continue;
         if (search->bindings)
@@ -89,7 +89,7 @@ static void add_users(struct search *search, const struct broker_policy *policy,
     const struct kafka_describe_acls_request *filter = search->filter;
     search->count = 0;
     if (!code_matches(filter->permission_type, PERMISSION_ALLOW) ||
-        !text_matches(filter->host, broker_text("*")))
+        !text_matches(filter->host, span_of_string("*")))
         return;
     for (uint32_t i = 0; i < policy->user_count; i++) {
         search->principal = principals[i];
@@ -149,8 +149,7 @@ static bool describe(struct broker_exchange *exchange, struct kafka_describe_acl
         acls[i] = search.bindings[i].acl;
         resources[count - 1].acls.count++;
     }
-    answer->resources.items = resources;
-    answer->resources.count = count;
+    KAFKA_ARRAY_SET(answer->resources, resources, count);
     return true;
 }
 
@@ -160,14 +159,14 @@ void broker_describe_acls(struct broker_exchange *exchange)
     struct kafka_describe_acls_response answer = kafka_describe_acls_response_default;
     answer.error_code = principal_check_cluster(exchange->principal);
     if (answer.error_code) {
-        answer.error_message = broker_text(BROKER_NOT_AUTHORIZED);
+        answer.error_message = span_of_string(BROKER_NOT_AUTHORIZED);
     } else if (exchange->broker->policy.user_count == 0) {
         answer.error_code = KAFKA_ERROR_SECURITY_DISABLED;
-        answer.error_message = broker_text("Without log.users, every client may do everything.");
+        answer.error_message = span_of_string("Without log.users, every client may do everything.");
     } else if (!filter->resource_type || !filter->pattern_type || !filter->operation ||
                !filter->permission_type) {
         answer.error_code = KAFKA_ERROR_INVALID_REQUEST;
-        answer.error_message = broker_text("The filter has an UNKNOWN element. Use ANY.");
+        answer.error_message = span_of_string("The filter has an UNKNOWN element. Use ANY.");
     } else if (!describe(exchange, &answer)) {
         return broker_fail(exchange);
     }

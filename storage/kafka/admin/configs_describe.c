@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "storage/kafka/admin/configs.h"
-#include "storage/kafka/groups/groups.h"
 #include "storage/kafka/transactions/transactions.h"
 
 // Kafka's ConfigSource. Tools list only the settings whose source is the topic.
@@ -28,7 +27,7 @@ static struct span value_of(struct listing *listing, const struct topic_settings
 {
     char text[TOPIC_VALUE_SIZE];
     topic_settings_format(settings, key, &listing->limits, text);
-    struct span value = broker_copy(listing->exchange, broker_text(text));
+    struct span value = broker_copy(listing->exchange, span_of_string(text));
     listing->failed |= !value.data;
     return value;
 }
@@ -49,12 +48,11 @@ bool configs_describe_created(struct broker_exchange *exchange,
     if (!items)
         return false;
     for (enum topic_key key = 0; key < TOPIC_KEYS; key++) {
-        items[key].name = broker_text(topic_configs[key].name);
+        items[key].name = span_of_string(topic_configs[key].name);
         items[key].value = value_of(&listing, settings, key);
         items[key].config_source = source_of(settings, key);
     }
-    result->configs.items = items;
-    result->configs.count = TOPIC_KEYS;
+    KAFKA_ARRAY_SET(result->configs, items, TOPIC_KEYS);
     return !listing.failed;
 }
 
@@ -65,17 +63,17 @@ static struct kafka_described_config *add(struct listing *listing, const char *n
     const struct kafka_describe_configs_resource *asked = listing->asked;
     bool wanted = asked->configuration_keys.count == 0;
     for (uint32_t i = 0; i < asked->configuration_keys.count && !wanted; i++)
-        wanted = span_equal(asked->configuration_keys.items[i], broker_text(name));
+        wanted = span_equal(asked->configuration_keys.items[i], span_of_string(name));
     if (!wanted)
         return NULL;
     struct kafka_described_config *entry = &listing->items[listing->count++];
-    entry->name = broker_text(name);
+    entry->name = span_of_string(name);
     entry->config_type = (int8_t)type;
     entry->config_source = source;
     entry->is_default = source == SOURCE_DEFAULT;
     entry->read_only = asked->resource_type == CONFIG_RESOURCE_BROKER;
     if (help && listing->exchange->request.describe_configs->include_documentation)
-        entry->documentation = broker_text(help);
+        entry->documentation = span_of_string(help);
     return entry;
 }
 
@@ -132,7 +130,7 @@ static void describe_topic(struct listing *listing, const struct topic *topic)
             set_value(listing, entry, value_of(listing, &settings, key));
         if (config->broker_name)
             add_synonym(listing, entry,
-                        (struct kafka_config_synonym){broker_text(config->broker_name), fallback,
+                        (struct kafka_config_synonym){span_of_string(config->broker_name), fallback,
                                                       SOURCE_DEFAULT});
     }
 }
@@ -174,7 +172,7 @@ static void describe_numbers(struct listing *listing)
         if (!entry)
             continue;
         struct span value = numbers[i].type == CONFIG_TYPE_BOOLEAN
-                                ? broker_text(numbers[i].value ? "true" : "false")
+                                ? span_of_string(numbers[i].value ? "true" : "false")
                                 : broker_message(listing->exchange, "%" PRId64, numbers[i].value);
         listing->failed |= !value.data;
         set_value(listing, entry, value);
@@ -211,7 +209,7 @@ static void check_resource(struct broker_exchange *exchange,
     else if (result->resource_type == CONFIG_RESOURCE_BROKER)
         result->error_code = principal_check_cluster(exchange->principal);
     if (result->error_code) {
-        result->error_message = broker_text(BROKER_NOT_AUTHORIZED);
+        result->error_message = span_of_string(BROKER_NOT_AUTHORIZED);
     } else if (result->resource_type == CONFIG_RESOURCE_TOPIC) {
         if (spool_find_topic(options->spool, name))
             return;
@@ -220,8 +218,8 @@ static void check_resource(struct broker_exchange *exchange,
         result->error_message = broker_message(exchange, BROKER_NO_SUCH_TOPIC, BROKER_QUOTED(name));
     } else if (result->resource_type != CONFIG_RESOURCE_BROKER) {
         result->error_code = KAFKA_ERROR_INVALID_REQUEST;
-        result->error_message = broker_text("Only topics and the broker have configs.");
-    } else if (name.size > 0 && !span_equal(name, broker_text(node))) {
+        result->error_message = span_of_string("Only topics and the broker have configs.");
+    } else if (name.size > 0 && !span_equal(name, span_of_string(node))) {
         result->error_code = KAFKA_ERROR_INVALID_REQUEST;
         result->error_message =
             broker_message(exchange, "There is no broker '%.*s'. The only broker is %s.",
@@ -248,8 +246,7 @@ static bool describe(struct listing listing, struct kafka_described_resource *re
                                                   result->resource_name));
     else
         describe_broker(&listing);
-    result->configs.items = listing.items;
-    result->configs.count = listing.count;
+    KAFKA_ARRAY_SET(result->configs, listing.items, listing.count);
     return !listing.failed;
 }
 
@@ -268,7 +265,6 @@ void broker_describe_configs(struct broker_exchange *exchange)
         if (!describe(listing, &results[i]))
             return broker_fail(exchange);
     }
-    answer.results.items = results;
-    answer.results.count = request->resources.count;
+    KAFKA_ARRAY_SET(answer.results, results, request->resources.count);
     broker_answer(exchange, &answer, 0);
 }

@@ -50,13 +50,11 @@ void broker_delete_records(struct broker_exchange *exchange)
     if (!changes)
         return broker_fail(exchange);
     changes->results = partitions;
-    changes->trimmed.topics.items = topics;
-    changes->trimmed.topics.count = request->topics.count;
+    KAFKA_ARRAY_SET(changes->trimmed.topics, topics, request->topics.count);
     for (uint32_t i = 0; i < request->topics.count; i++) {
         const struct kafka_delete_records_topic *asked = &request->topics.items[i];
         topics[i].name = asked->name;
-        topics[i].partitions.items = partitions + item;
-        topics[i].partitions.count = asked->partitions.count;
+        KAFKA_ARRAY_SET(topics[i].partitions, partitions + item, asked->partitions.count);
         for (uint32_t k = 0; k < asked->partitions.count; k++, item++) {
             changes->keys[item].name = asked->name;
             partitions[item].index = asked->partitions.items[k].index;

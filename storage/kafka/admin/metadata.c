@@ -33,13 +33,10 @@ static bool add_partitions(struct broker_exchange *exchange, uint32_t count,
         partitions[i].index = (int32_t)i;
         partitions[i].leader_id = exchange->broker->options.node;
         partitions[i].leader_epoch = 0;
-        partitions[i].replica_nodes.items = only_node(exchange->broker);
-        partitions[i].replica_nodes.count = 1;
-        partitions[i].isr_nodes.items = only_node(exchange->broker);
-        partitions[i].isr_nodes.count = 1;
+        KAFKA_ARRAY_SET(partitions[i].replica_nodes, only_node(exchange->broker), 1);
+        KAFKA_ARRAY_SET(partitions[i].isr_nodes, only_node(exchange->broker), 1);
     }
-    topic->partitions.items = partitions;
-    topic->partitions.count = count;
+    KAFKA_ARRAY_SET(topic->partitions, partitions, count);
     return true;
 }
 
@@ -204,12 +201,10 @@ void broker_metadata(struct broker_exchange *exchange)
         .node_id = options->node, .host = broker_host(exchange), .port = options->port};
     metadata->exchange = exchange;
     metadata->answer = kafka_metadata_response_default;
-    metadata->answer.brokers.items = node;
-    metadata->answer.brokers.count = 1;
+    KAFKA_ARRAY_SET(metadata->answer.brokers, node, 1);
     metadata->answer.cluster_id = options->cluster;
     metadata->answer.controller_id = options->node;
-    metadata->answer.topics.items = topics;
-    metadata->answer.topics.count = all ? count : 0;
+    KAFKA_ARRAY_SET(metadata->answer.topics, topics, all ? count : 0);
     if (request->include_cluster_authorized_operations)
         metadata->answer.authorized_operations = principal_cluster_operations(exchange->principal);
     metadata->topics = topics;
@@ -228,14 +223,14 @@ void broker_describe_cluster(struct broker_exchange *exchange)
         answer.error_code = request->endpoint_type == ENDPOINT_CONTROLLERS
                                 ? KAFKA_ERROR_MISMATCHED_ENDPOINT_TYPE
                                 : KAFKA_ERROR_UNSUPPORTED_ENDPOINT_TYPE;
-        answer.error_message = broker_text("This endpoint is a broker. Weir has no controllers.");
+        answer.error_message =
+            span_of_string("This endpoint is a broker. Weir has no controllers.");
         return broker_answer(exchange, &answer, 0);
     }
     if (request->include_cluster_authorized_operations)
         answer.authorized_operations = principal_cluster_operations(exchange->principal);
     answer.cluster_id = options->cluster;
     answer.controller_id = options->node;
-    answer.brokers.items = &node;
-    answer.brokers.count = 1;
+    KAFKA_ARRAY_SET(answer.brokers, &node, 1);
     broker_answer(exchange, &answer, 0);
 }

@@ -1,6 +1,5 @@
 // CreateTopics, DeleteTopics and CreatePartitions. The checks and their errors follow Kafka's
 // ControllerApis and ReplicationControlManager.
-#include "storage/kafka/admin/changes.h"
 #include "storage/kafka/admin/configs.h"
 
 #define CONFIGS_VERSION 5 // CreateTopics returns the settings from this version on (KIP-525)

@@ -275,8 +275,7 @@ static bool prepare(struct fetch *fetch)
             return false;
     if (exchange->fetch_cursor)
         qsort(fetch->parts, fetch->part_count, sizeof(struct part *), by_turn);
-    fetch->answer.topics.items = topics;
-    fetch->answer.topics.count = request->topics.count;
+    KAFKA_ARRAY_SET(fetch->answer.topics, topics, request->topics.count);
     return true;
 }
 

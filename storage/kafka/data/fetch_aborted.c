@@ -77,6 +77,5 @@ void fetch_report_aborted(struct aborted_list *list, struct kafka_fetch_response
     if (!list || list->count == 0)
         return;
     qsort(list->items, list->count, sizeof(*list->items), by_offset);
-    answer->aborted_transactions.items = list->items;
-    answer->aborted_transactions.count = list->count;
+    KAFKA_ARRAY_SET(answer->aborted_transactions, list->items, list->count);
 }

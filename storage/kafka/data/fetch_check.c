@@ -38,7 +38,7 @@ static struct span write_placeholders(struct broker_exchange *exchange, const st
     struct span written = span_of(NULL, 0);
     if (!memory)
         return written;
-    const struct record_header mark = {.key = broker_text(RECORD_PLACEHOLDER_HEADER)};
+    const struct record_header mark = {.key = span_of_string(RECORD_PLACEHOLDER_HEADER)};
     struct record record = {
         .timestamp_ms = batch->max_timestamp_ms,
         .headers = span_of(headers, (size_t)(record_header_write(headers, &mark) - headers)),
@@ -97,8 +97,7 @@ void fetch_check(struct broker_data *data, struct broker_exchange *exchange,
         *replacement = size == 0 && malformed.bytes.size > 0
                            ? write_placeholders(exchange, &malformed)
                            : span_of(pieces[0].data, size);
-        answer->records.items = replacement;
-        answer->records.count = replacement->size > 0;
+        KAFKA_ARRAY_SET(answer->records, replacement, replacement->size > 0);
         return;
     }
 }

@@ -182,12 +182,10 @@ static bool prepare(struct listing *listing)
                 (struct request_key){.name = topic->name, .number = part->asked->index};
         }
         topics[i].name = topic->name;
-        topics[i].partitions.items = answers;
-        topics[i].partitions.count = topic->partitions.count;
+        KAFKA_ARRAY_SET(topics[i].partitions, answers, topic->partitions.count);
     }
     request_keys_mark(listing->keys, listing->count);
-    listing->answer.topics.items = topics;
-    listing->answer.topics.count = request->topics.count;
+    KAFKA_ARRAY_SET(listing->answer.topics, topics, request->topics.count);
     return true;
 }
 
@@ -237,8 +235,7 @@ void broker_offset_for_leader_epoch(struct broker_exchange *exchange)
         broker_array(exchange, epoch_response_topic, request->topics.count);
     if (!topics)
         return broker_fail(exchange);
-    answer.topics.items = topics;
-    answer.topics.count = request->topics.count;
+    KAFKA_ARRAY_SET(answer.topics, topics, request->topics.count);
     for (uint32_t i = 0; i < request->topics.count; i++) {
         const struct kafka_epoch_request_topic *asked = &request->topics.items[i];
         struct kafka_epoch_response_partition *partitions =
@@ -246,8 +243,7 @@ void broker_offset_for_leader_epoch(struct broker_exchange *exchange)
         if (!partitions)
             return broker_fail(exchange);
         topics[i].name = asked->name;
-        topics[i].partitions.items = partitions;
-        topics[i].partitions.count = asked->partitions.count;
+        KAFKA_ARRAY_SET(topics[i].partitions, partitions, asked->partitions.count);
         int16_t denied = broker_check_topic(exchange, CONFIG_RIGHT_DESCRIBE, asked->name);
         for (uint32_t k = 0; k < asked->partitions.count; k++) {
             const struct partition *partition =

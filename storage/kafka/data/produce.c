@@ -45,7 +45,7 @@ static int16_t error_of_batch(enum batch_verdict verdict)
 static void set_error(struct part *part, int16_t error, const char *message)
 {
     part->answer->error_code = error;
-    part->answer->error_message = broker_text(message);
+    part->answer->error_message = span_of_string(message);
     part->answer->base_offset = -1;
 }
 
@@ -249,11 +249,9 @@ static bool prepare(struct produce *produce)
                                     .answer = &answers[k]};
         }
         topics[i].name = topic->name;
-        topics[i].partitions.items = answers;
-        topics[i].partitions.count = topic->partitions.count;
+        KAFKA_ARRAY_SET(topics[i].partitions, answers, topic->partitions.count);
     }
-    produce->answer.topics.items = topics;
-    produce->answer.topics.count = request->topics.count;
+    KAFKA_ARRAY_SET(produce->answer.topics, topics, request->topics.count);
     return true;
 }
 

@@ -97,12 +97,12 @@ static void check_each(struct broker_exchange *exchange, struct record_reader *r
         }
         if (items && bad < capacity)
             items[bad] = (struct kafka_produce_record_error){
-                index, problem ? broker_text(problem) : explain_time(exchange, rules, &record)};
+                index, problem ? span_of_string(problem) : explain_time(exchange, rules, &record)};
         bad++;
     }
     if (error != ERROR_EMPTY) {
         answer->error_code = KAFKA_ERROR_INVALID_RECORD;
-        answer->error_message = broker_text("The batch contains a malformed record.");
+        answer->error_message = span_of_string("The batch contains a malformed record.");
         return;
     }
     if (bad > 0)
@@ -110,8 +110,7 @@ static void check_each(struct broker_exchange *exchange, struct record_reader *r
             has_bad_time ? KAFKA_ERROR_INVALID_TIMESTAMP : KAFKA_ERROR_INVALID_RECORD;
     if (!items)
         return;
-    answer->record_errors.items = items;
-    answer->record_errors.count = MIN(bad, capacity);
+    KAFKA_ARRAY_SET(answer->record_errors, items, MIN(bad, capacity));
     answer->error_message =
         bad == 1 ? items->error_message
                  : broker_message(exchange, "%u records are invalid. The first has index %d: %.*s",
@@ -129,7 +128,7 @@ enum error produce_check(struct broker_data *data, struct broker_exchange *excha
     const char *shortage = rules.further ? further->check_space(further->context) : NULL;
     if (shortage) {
         answer->error_code = KAFKA_ERROR_KAFKA_STORAGE_ERROR;
-        answer->error_message = broker_text(shortage);
+        answer->error_message = span_of_string(shortage);
         return ERROR_NONE;
     }
     bool compressed = batch_compression(batch) != COMPRESSION_NONE;
@@ -148,13 +147,13 @@ enum error produce_check(struct broker_data *data, struct broker_exchange *excha
         return ERROR_FULL;
     if (error == ERROR_TOO_LARGE) {
         answer->error_code = KAFKA_ERROR_MESSAGE_TOO_LARGE;
-        answer->error_message =
-            broker_text(rules.further && size_max == BROKER_RULE_UNPACKED_MAX
-                            ? "The decompressed batch exceeds 64 MiB, the limit of a delay topic."
-                            : "The decompressed batch exceeds an eighth of log.memory.");
+        answer->error_message = span_of_string(
+            rules.further && size_max == BROKER_RULE_UNPACKED_MAX
+                ? "The decompressed batch exceeds 64 MiB, the limit of a delay topic."
+                : "The decompressed batch exceeds an eighth of log.memory.");
     } else if (error) {
         answer->error_code = KAFKA_ERROR_INVALID_RECORD;
-        answer->error_message = broker_text("The batch cannot be decompressed.");
+        answer->error_message = span_of_string("The batch cannot be decompressed.");
     }
     return ERROR_NONE;
 }
@@ -165,7 +164,7 @@ void produce_log_old_format(struct broker_data *data, const struct broker_exchan
     char host[256], id[256];
     snprintf(host, sizeof(host), "%.*s", BROKER_QUOTED(exchange->client_host));
     snprintf(id, sizeof(id), "%.*s", BROKER_QUOTED(exchange->request.header.client_id));
-    uint32_t hash = crc32c(crc32c(1, broker_text(host)), broker_text(id));
+    uint32_t hash = crc32c(crc32c(1, span_of_string(host)), span_of_string(id));
     uint32_t *logged = &data->old_clients[hash % BROKER_OLD_CLIENTS];
     if (*logged != hash)
         log_limited(&limit, LOG_WARNING, "Kafka records refused: old message format",

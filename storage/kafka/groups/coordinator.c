@@ -62,7 +62,7 @@ static void handle(struct coordinator *coordinator, struct question *question)
     if (exchange->request.header.api == KAFKA_JOIN_GROUP)
         snprintf(host, sizeof(host), "/%.*s", BROKER_QUOTED(exchange->client_host));
     groups_handle(coordinator->groups, broker_now(coordinator->broker), &exchange->request,
-                  broker_text(host), &question->waiter);
+                  span_of_string(host), &question->waiter);
 }
 
 // An OffsetFetch with require_stable must reflect the commits that arrived before it (KIP-447).
@@ -347,13 +347,14 @@ static struct kafka_coordinator locate(const struct broker_exchange *exchange, s
     struct kafka_coordinator none = {.key = key, .node_id = -1, .port = -1};
     if (key_type == KEY_GROUP) {
         none.error_code = KAFKA_ERROR_GROUP_AUTHORIZATION_FAILED;
-        none.error_message = broker_text(BROKER_NOT_AUTHORIZED);
+        none.error_message = span_of_string(BROKER_NOT_AUTHORIZED);
     } else if (key_type == KEY_TRANSACTION) {
         none.error_code = KAFKA_ERROR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
-        none.error_message = broker_text(BROKER_NOT_AUTHORIZED);
+        none.error_message = span_of_string(BROKER_NOT_AUTHORIZED);
     } else {
         none.error_code = KAFKA_ERROR_INVALID_REQUEST;
-        none.error_message = broker_text("Weir coordinates only consumer groups and transactions.");
+        none.error_message =
+            span_of_string("Weir coordinates only consumer groups and transactions.");
     }
     return none;
 }

@@ -87,8 +87,7 @@ static void delete_offsets(struct groups *groups, struct group_write *write,
     uint32_t count = request->partitions.count;
     struct kafka_partition_result *items = group_arena_take(&write->arena, count, sizeof(*items));
     results->name = group_arena_copy(&write->arena, request->name);
-    results->partitions.items = items;
-    results->partitions.count = count;
+    KAFKA_ARRAY_SET(results->partitions, items, count);
     int16_t denied = principal_check(principal, CONFIG_RIGHT_READ, CONFIG_TOPIC, request->name);
     for (uint32_t i = 0; i < count && items; i++) {
         int32_t index = request->partitions.items[i];

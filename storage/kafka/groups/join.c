@@ -333,8 +333,7 @@ void group_leave(struct groups *groups, const struct kafka_leave_group_request *
             item->member_id, item->group_instance_id,
             (int16_t)leave(groups, group, item->member_id, item->group_instance_id)};
     }
-    answer.members.items = results;
-    answer.members.count = count;
+    KAFKA_ARRAY_SET(answer.members, results, count);
     waiter->answer(waiter, arena.failed ? NULL : &answer);
     group_arena_free(&arena);
 }

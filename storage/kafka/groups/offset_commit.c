@@ -68,8 +68,7 @@ static void commit_topic(struct groups *groups, struct group_write *write,
     uint32_t count = topic->partitions.count;
     struct kafka_partition_result *items = group_arena_take(&write->arena, count, sizeof(*items));
     results->name = group_arena_copy(&write->arena, topic->name);
-    results->partitions.items = items;
-    results->partitions.count = count;
+    KAFKA_ARRAY_SET(results->partitions, items, count);
     enum kafka_error denied = error == KAFKA_ERROR_GROUP_AUTHORIZATION_FAILED
                                   ? error
                                   : (enum kafka_error)principal_check(principal, CONFIG_RIGHT_READ,

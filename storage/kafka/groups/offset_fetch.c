@@ -29,8 +29,7 @@ static void tell_topic(struct group_arena *arena, const struct group_topic *topi
             tell_offset(error ? NULL : topic, indices ? indices[i] : topic->offsets[i].index);
         items[i].error_code = error;
     }
-    told->partitions.items = items;
-    told->partitions.count = count;
+    KAFKA_ARRAY_SET(told->partitions, items, count);
 }
 
 static void tell_all(struct group_arena *arena, const struct principal *principal,
@@ -60,8 +59,7 @@ static void tell_some(struct group_arena *arena, const struct principal *princip
 {
     struct kafka_offset_fetch_response_topic *items =
         group_arena_take(arena, count, sizeof(*items));
-    told->topics.items = items;
-    told->topics.count = count;
+    KAFKA_ARRAY_SET(told->topics, items, count);
     for (uint32_t i = 0; i < count && items; i++) {
         items[i].name = wanted[i].name;
         int16_t error = told->error_code;
@@ -117,19 +115,16 @@ void group_offsets_fetch(struct groups *groups, const struct kafka_offset_fetch_
         tell_group(&arena, waiter->principal, &request->groups.items[i], &items[i]);
     for (uint32_t i = 0; i < count && items && request->require_stable && !arena.failed; i++)
         hide_unstable(groups, &items[i]);
-    answer.groups.items = items;
-    answer.groups.count = count;
+    KAFKA_ARRAY_SET(answer.groups, items, count);
     if (waiter->version < FETCH_GROUPS) {
         struct kafka_offset_fetch_request_group wanted = {.group_id = request->group_id};
         struct kafka_offset_fetch_response_group told = {0};
-        wanted.topics.items = request->topics.items;
-        wanted.topics.count = request->topics.count;
+        KAFKA_ARRAY_SET(wanted.topics, request->topics.items, request->topics.count);
         tell_group(&arena, waiter->principal, &wanted, &told);
         if (request->require_stable && !arena.failed)
             hide_unstable(groups, &told);
         answer.error_code = told.error_code;
-        answer.topics.items = told.topics.items;
-        answer.topics.count = told.topics.count;
+        KAFKA_ARRAY_SET(answer.topics, told.topics.items, told.topics.count);
     }
     waiter->answer(waiter, arena.failed ? NULL : &answer);
     group_arena_free(&arena);

@@ -182,6 +182,8 @@ struct kafka_uuid {
 // clang-format on
 #include "storage/kafka/protocol/messages.def"
 
+#define KAFKA_ARRAY_SET(array, first, length) ((array) = (__typeof__(array)){(first), (length)})
+
 // Each of them as Kafka's defaults have it: where an answer begins.
 //   struct kafka_fetch_response_partition partition = kafka_fetch_response_partition_default;
 #define MESSAGE(name) extern const struct kafka_##name kafka_##name##_default;

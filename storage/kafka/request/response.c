@@ -88,7 +88,7 @@ struct span broker_message_v(struct broker_exchange *exchange, const char *forma
     for (char *at = text; *at; at++)
         if (*at < ' ' || *at > '~')
             *at = '?';
-    return broker_copy(exchange, broker_text(text));
+    return broker_copy(exchange, span_of_string(text));
 }
 
 struct span broker_message(struct broker_exchange *exchange, const char *format, ...)

@@ -92,11 +92,6 @@ __attribute__((format(printf, 2, 3))) struct span broker_message(struct broker_e
 #define BROKER_QUOTED(span) \
     (int)((span).size < 255 ? (span).size : 255), (span).data ? (const char *)(span).data : ""
 
-static inline struct span broker_text(const char *text)
-{
-    return span_of(text, strlen(text));
-}
-
 // Returns the host that this client must use for further connections.
 static inline struct span broker_host(const struct broker_exchange *exchange)
 {

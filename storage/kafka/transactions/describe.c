@@ -55,7 +55,7 @@ static bool describe(const struct transactions *transactions, struct broker_exch
             id.size ? KAFKA_ERROR_TRANSACTIONAL_ID_NOT_FOUND : KAFKA_ERROR_INVALID_REQUEST;
     if (!transaction || described->error_code)
         return true;
-    described->state = broker_text(state_names[transaction->state]);
+    described->state = span_of_string(state_names[transaction->state]);
     described->timeout_ms = transaction->timeout_ms;
     described->start_time_ms = transaction->start_ms;
     described->producer_id = transaction->producer_id;
@@ -107,7 +107,7 @@ static void list(struct listing *listing, const struct transaction_list *transac
                                  compare_producer_ids)) &&
             principal_may(exchange->principal, CONFIG_RIGHT_DESCRIBE, CONFIG_GROUP, at->id))
             listing->items[listing->count++] = (struct kafka_listed_transaction){
-                at->id, at->producer_id, broker_text(state_names[at->state])};
+                at->id, at->producer_id, span_of_string(state_names[at->state])};
 }
 
 void transactions_list(struct transactions *transactions, struct broker_exchange *exchange)
@@ -127,7 +127,7 @@ void transactions_list(struct transactions *transactions, struct broker_exchange
     for (uint32_t i = 0; i < filters; i++) {
         uint32_t state = 0;
         while (state < STATE_NAMES &&
-               !span_equal(request->state_filters.items[i], broker_text(state_names[state])))
+               !span_equal(request->state_filters.items[i], span_of_string(state_names[state])))
             state++;
         listing.states |= 1u << state;
         if (state == STATE_NAMES)
@@ -138,8 +138,7 @@ void transactions_list(struct transactions *transactions, struct broker_exchange
     qsort(listing.producer_ids, ids, sizeof(int64_t), compare_producer_ids);
     list(&listing, &transactions->active);
     list(&listing, &transactions->idle);
-    response.transactions.items = listing.items;
-    response.transactions.count = listing.count;
+    KAFKA_ARRAY_SET(response.transactions, listing.items, listing.count);
     broker_answer(exchange, &response, 0);
 }
 
@@ -193,8 +192,7 @@ static bool describe_partition(const struct producer_search *search, struct span
     for (uint32_t i = 0; items && i < count; i++)
         describe_producer(search, topic.id, index,
                           isolation_next_producer(spool, partition, &position), &items[i]);
-    described->producers.items = items;
-    described->producers.count = count;
+    KAFKA_ARRAY_SET(described->producers, items, count);
     return items;
 }
 

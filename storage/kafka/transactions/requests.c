@@ -498,7 +498,7 @@ enum error transactions_admit(struct transactions *transactions, struct broker_e
         return ERROR_FULL; // the markers from before the restart come first
     }
     if (answer->error_code) {
-        answer->error_message = broker_text(admission_message(answer->error_code));
+        answer->error_message = span_of_string(admission_message(answer->error_code));
         // Kafka sends no coordinator errors in a Produce response, so not all clients retry them.
         if (answer->error_code == NOT_AVAILABLE)
             answer->error_code = KAFKA_ERROR_KAFKA_STORAGE_ERROR;
@@ -520,6 +520,6 @@ enum error transactions_admit(struct transactions *transactions, struct broker_e
     if (!error || error == ERROR_FULL)
         return error;
     answer->error_code = kafka_error_of(error);
-    answer->error_message = broker_text(broker_error_text(error));
+    answer->error_message = span_of_string(broker_error_text(error));
     return ERROR_NONE;
 }
