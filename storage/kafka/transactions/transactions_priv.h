@@ -172,11 +172,11 @@ static inline struct aborted_range transaction_range(const struct transaction *t
     return range;
 }
 
-// transaction_describe.c
+// describe.c
 
 const char *transaction_state_name(enum transaction_state state);
 
-// transaction_records.c. The functions return a batch that the caller frees, or NULL if there is no
+// records.c. The functions return a batch that the caller frees, or NULL if there is no
 // memory.
 
 // Upper bounds in bytes of what a batch needs for a transaction without partitions and offsets, and
