@@ -10,7 +10,7 @@
 #include "base/stats/histogram.h"
 #include "bench/macro/log_batch.h"
 #include "bench/macro/timed_device.h"
-#include "storage/log/spool.h"
+#include "storage/log/store.h"
 
 #define PRODUCERS_MAX 1024u
 #define MEMORY        (256u << 20)
@@ -20,7 +20,7 @@
 #define TOPIC         span_of("load", 4)
 
 struct producer {
-    struct spool_append append; // first
+    struct store_append append; // first
     uint64_t appended_ns;
     bool waits; // for its acknowledgement
 };
@@ -28,14 +28,14 @@ struct producer {
 struct load {
     struct ring *ring;
     struct device *device;
-    struct spool *spool;
+    struct store *store;
     struct batch batch;
     struct producer producers[PRODUCERS_MAX];
     uint32_t producer_count;
     uint64_t acknowledged;
     struct histogram latencies;
     bool created;
-    struct spool_waiter creating;
+    struct store_waiter creating;
 };
 
 static struct load load;
@@ -46,20 +46,20 @@ static void fail(const char *why)
     exit(1);
 }
 
-static void created(struct spool_waiter *waiter, enum error error)
+static void created(struct store_waiter *waiter, enum error error)
 {
     CHECK(!error);
     load.created = true;
 }
 
-static enum spool_durability read_durability(const char *word)
+static enum store_durability read_durability(const char *word)
 {
-    for (enum spool_durability durability = 0; durability < SPOOL_DURABILITIES; durability++) {
-        if (strcmp(word, spool_durability_word(durability)) == 0)
+    for (enum store_durability durability = 0; durability < STORE_DURABILITIES; durability++) {
+        if (strcmp(word, durability_word(durability)) == 0)
             return durability;
     }
     fail("unknown durability");
-    return SPOOL_NOTHING;
+    return STORE_NOTHING;
 }
 
 static uint64_t now_ms(void)
@@ -67,14 +67,14 @@ static uint64_t now_ms(void)
     return clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND;
 }
 
-static void open_log(const char *path, uint64_t size, enum spool_durability durability)
+static void open_log(const char *path, uint64_t size, enum store_durability durability)
 {
     static char why[ERRBUF_SIZE];
     struct ring_options ring = {.submissions = 256, .completions = 4096};
     struct device_options options = {.path = path, .size = size};
-    struct spool_options memory = {
+    struct store_options memory = {
         .memory = MEMORY, .segment_size = SEGMENT_SIZE, .now_ms = now_ms, .flush_ms = FLUSH_MS};
-    struct spool_topic topic = {
+    struct store_topic topic = {
         .name = TOPIC,
         .partitions = 1,
         .durability = durability,
@@ -87,18 +87,18 @@ static void open_log(const char *path, uint64_t size, enum spool_durability dura
         (!is_simulated && device_open(load.ring, &options, &device, why)))
         fail(why);
     load.device = device;
-    if (spool_open(device, &memory, &load.spool, why))
+    if (store_open(device, &memory, &load.store, why))
         fail(why);
     while (device->ready < device->size)
         device_wait(device); // what is measured is no first writing of a file
-    struct span records = spool_memory(load.spool);
+    struct span records = partitions_memory(load.store->partitions);
     if (is_simulated) // takes the page faults now, as pinning does
         memset((void *)(uintptr_t)records.data, 0, records.size);
     else if (ring_pin(load.ring, (void *)(uintptr_t)records.data, records.size))
         fail("cannot lock the log's memory: raise ulimit -l");
     load.creating.done = created;
-    CHECK(!spool_create_topic(load.spool, &topic, &load.creating));
-    for (spool_submit(load.spool); !load.created;)
+    CHECK(!store_create_topic(load.store, &topic, &load.creating));
+    for (store_submit(load.store); !load.created;)
         device_wait(device);
 }
 
@@ -108,7 +108,7 @@ static void make_batch(uint32_t size)
     CHECK(batch_read_produced(&cursor, &load.batch) == BATCH_OK);
 }
 
-static void acknowledged(struct spool_append *append, enum error error)
+static void acknowledged(struct store_append *append, enum error error)
 {
     CHECK(!error);
     struct producer *producer = (struct producer *)append;
@@ -126,15 +126,15 @@ static void turn(struct partition *partition)
             continue;
         producer->append.done = acknowledged;
         producer->appended_ns = clock_monotonic_ns();
-        enum error error = spool_append(load.spool, partition, &load.batch, &producer->append);
+        enum error error = store_append(load.store, partition, &load.batch, &producer->append);
         if (error == ERROR_FULL)
             break;
         CHECK(!error);
         producer->waits = true;
-        if (load.batch.bytes.size > SPOOL_SMALL_MAX)
+        if (load.batch.bytes.size > STORE_SMALL_MAX)
             ring_turn(load.ring, 0); // it came alone, as from a socket
     }
-    spool_submit(load.spool);
+    store_submit(load.store);
     device_wait(load.device);
 }
 
@@ -148,13 +148,13 @@ int main(int argc, char **argv)
         fail("1 to 1024 producers");
     make_batch((uint32_t)strtoul(argv[3], NULL, 10));
     open_log(argv[1], strtoull(argv[2], NULL, 10) << 20, read_durability(argv[6]));
-    struct partition *partition = spool_partition(load.spool, TOPIC, 0);
+    struct partition *partition = partitions_find(load.store->partitions, TOPIC, 0);
     uint64_t begun = clock_monotonic_ns(), now, retained = begun;
     while ((now = clock_monotonic_ns()) - begun < seconds * NANOSECONDS_PER_SECOND) {
         turn(partition);
         if (now - retained < RETAIN_NS)
             continue;
-        spool_retain(load.spool, 2);
+        cleaner_retain(load.store->cleaner, 2);
         retained = now;
     }
     printf("%lu %lu %.3f %lu %lu\n", load.acknowledged, load.acknowledged * load.batch.bytes.size,

@@ -15,7 +15,7 @@ macro_programs += executable('open-loop', 'open_loop.c',
 
 # Producers in the log's own process, and clients of brokers, for bench/macro/log.
 macro_programs += executable('log-load', ['log_load.c', 'log_batch.c', 'timed_device.c'],
-  include_directories: root, dependencies: [spool_dep])
+  include_directories: root, dependencies: [store_dep])
 macro_programs += executable('log-clients', ['log_clients.c', 'log_batch.c'],
   include_directories: root, dependencies: [record_dep])
 

@@ -276,7 +276,7 @@ static void answered(struct broker_exchange *exchange)
     }
     if (exchange->request.header.api == KAFKA_PRODUCE && ask->next && !client->waits_for_room) {
         client->waits_for_room = client->is_deferred = true;
-        spool_defer(ask->clients->options.spool, &client->room);
+        journal_defer(ask->clients->options.store->journal, &client->room);
     }
     if (!client->is_deferred)
         go_on(client);
@@ -393,7 +393,7 @@ static void ask_broker(struct client *client, struct ask *ask)
     broker_ask(clients->options.broker, &ask->exchange, ask->asked_ns);
 }
 
-static void room_made(struct spool_waiter *waiter, enum error error)
+static void room_made(struct store_waiter *waiter, enum error error)
 {
     struct client *client = (struct client *)((uint8_t *)waiter - offsetof(struct client, room));
     client->waits_for_room = client->is_deferred = false;
@@ -408,7 +408,7 @@ static bool reserve(struct client *client, struct ask *ask)
     if (request_memory_reserve(ask))
         return true;
     client->waits_for_room = true;
-    spool_wait_for_room(client->clients->options.spool, &client->room);
+    journal_wait_for_room(client->clients->options.store->journal, &client->room);
     return false;
 }
 
@@ -787,7 +787,8 @@ void clients_add(struct clients *clients, struct connection *connection,
     LINK_INSERT(client, &clients->all);
     clients->figures.connections++;
     clients->figures.open++;
-    uint64_t pinned_max = address ? spool_memory(clients->options.spool).size / PINNED_SHARE : 0;
+    uint64_t pinned_max =
+        address ? partitions_memory(clients->options.store->partitions).size / PINNED_SHARE : 0;
     connection->zero_copy_limit = pinned_max < UINT32_MAX ? (uint32_t)pinned_max : UINT32_MAX;
     connection_use(connection, &connection_user, client);
     connection_receive(connection, true);

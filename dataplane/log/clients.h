@@ -12,7 +12,7 @@ struct clients;
 struct clients_options {
     struct transport *transport; // borrowed, as all below
     struct broker *broker;       //
-    struct spool *spool;         //
+    struct store *store;         //
     uint32_t request_size_max;   // bytes; a larger one ends the connection
     // Slots of the statistics: requests by enum kafka_api, and a histogram (base/stats/histogram.h)
     // of how long producers waited for an answer after their request's last byte.

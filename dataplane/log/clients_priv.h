@@ -52,7 +52,7 @@ struct client {
     uint8_t size[SIZE_BYTES]; // of the next request
     uint32_t size_got;
     struct piece rest;        // received, and not looked at
-    struct spool_waiter room; // for the next request's bytes
+    struct store_waiter room; // for the next request's bytes
     bool waits_for_room;      //
     bool is_deferred;         // `room` waits for the other responses of a group commit
     bool waits_for_taken;     // the last one's records have no offsets yet

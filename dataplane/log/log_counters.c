@@ -58,8 +58,8 @@ void log_counters_publish(const struct log_counters *counters, const struct log_
 {
     const struct clients_figures *clients = clients_figures(parts->clients);
     const struct transport_counters *transport = transport_counters(parts->transport);
-    const struct spool_figures *figures = spool_figures(parts->spool);
-    const struct spool_space space = spool_space(parts->spool);
+    const struct store_figures *figures = store_figures(parts->store);
+    const struct store_space space = space_usage(parts->store->cleaner);
     const struct broker_figures broker = broker_figures(parts->broker);
     uint64_t *const *slots = counters->slots;
     stats_set(slots[LOG_CONNECTIONS], clients->open);
@@ -82,7 +82,7 @@ void log_counters_publish(const struct log_counters *counters, const struct log_
 
     stats_set(slots[LOG_DISK], space.bytes);
     stats_set(slots[LOG_DISK_USED], space.used_bytes);
-    stats_set(slots[LOG_FAILED], spool_has_failed(parts->spool));
+    stats_set(slots[LOG_FAILED], journal_has_failed(parts->store->journal));
     stats_set(slots[LOG_ROTTEN], figures->journal_rotten + figures->rotten + figures->scrub_rotten);
     stats_set(slots[LOG_SCRUBBED], figures->scrubbed);
     stats_set(slots[LOG_COMPACTED], figures->compacted);

@@ -152,7 +152,7 @@ struct log_parts {
     const struct transport *transport;
     const struct clients *clients;
     const struct broker *broker;
-    const struct spool *spool;
+    const struct store *store;
 };
 
 // Once a turn.

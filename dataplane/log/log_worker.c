@@ -54,7 +54,7 @@
 
 // What the main thread wants to see.
 struct look {
-    void (*look)(void *context, const struct spool *spool);
+    void (*look)(void *context, const struct store *store);
     void *context;
     _Atomic bool is_done; // the thread sanitizer does not know sem_clockwait()
     sem_t done;
@@ -85,7 +85,7 @@ struct log_worker {
     const struct config *rules;            // held, for its access rules
     _Atomic(const struct config *) new_rules; // by the main thread; taken off here, or NULL
     struct device *device;
-    struct spool *spool;
+    struct store *store;
     struct broker *broker;
     struct clients *clients;
     struct listener *listener;
@@ -118,7 +118,7 @@ static void apply_rules(struct log_worker *worker)
         .max_transaction_timeout_ms =
             (int32_t)(log->max_transaction_timeout_ns / NANOSECONDS_PER_MILLISECOND),
     };
-    *spool_defaults(worker->spool) = (struct spool_defaults){
+    *partitions_defaults(worker->store->partitions) = (struct store_defaults){
         log->retention_ns / NANOSECONDS_PER_MILLISECOND, log->retention_bytes};
     broker_set_policy(worker->broker, policy);
     clients_configure(worker->clients, worker->rules);
@@ -207,7 +207,7 @@ static enum error open_log(struct log_worker *worker)
                                       .size = config->size_bytes,
                                       .must_exist = worker->must_exist,
                                       .commit_times = worker->counters.slots[LOG_FLUSH]};
-    const struct spool_options options = {.memory = config->memory_bytes,
+    const struct store_options options = {.memory = config->memory_bytes,
                                           .scrub_rate = SCRUB_BYTES,
                                           .now_ms = clock_realtime_ms,
                                           .flush_ms = config->flush_interval_ns /
@@ -221,13 +221,13 @@ static enum error open_log(struct log_worker *worker)
     while (error == ERROR_EXISTS && await_lock(worker, &attempts));
     if (error)
         return error_explain(worker->why, sizeof(worker->why), error, "log: %.500s", why);
-    error = spool_open(worker->device, &options, &worker->spool, why);
+    error = store_open(worker->device, &options, &worker->store, why);
     if (error)
         return error_explain(worker->why, sizeof(worker->why), error, "log: %.200s: %.300s",
                              config->path, why);
-    spool_follow_clock(worker->spool, clock_realtime_ms(),
-                       clock_monotonic_ns() / NANOSECONDS_PER_MILLISECOND);
-    struct span memory = spool_memory(worker->spool);
+    cleaner_follow_clock(worker->store->cleaner, clock_realtime_ms(),
+                         clock_monotonic_ns() / NANOSECONDS_PER_MILLISECOND);
+    struct span memory = partitions_memory(worker->store->partitions);
     if (ring_pin(ring, (void *)(uintptr_t)memory.data, memory.size))
         log_info("log memory is not locked: disk I/O uses slightly more CPU",
                  LOG_STRING("remedy", "raise the locked memory limit (ulimit -l)"));
@@ -282,7 +282,7 @@ static enum error create_transfer(struct log_worker *worker)
     if (error)
         return error;
     log_transfer_label(worker->stats, worker->config);
-    error = transfer_create(worker->spool, plan, wake, worker, &worker->transfer);
+    error = transfer_create(worker->store, plan, wake, worker, &worker->transfer);
     if (error)
         snprintf(worker->why, sizeof(worker->why),
                  "log: cannot read the positions of forwarders and delay topics: %s",
@@ -311,7 +311,7 @@ static enum error create(struct log_worker *worker)
     snprintf(worker->cluster, sizeof(worker->cluster), "%s", worker->config->node.name);
     snprintf(worker->path, sizeof(worker->path), "%s", worker->config->log.path);
     const struct broker_options broker = {
-        .spool = worker->spool,
+        .store = worker->store,
         .timers = transport_timers(worker->transport),
         .host = span_of(worker->host, strlen(worker->host)),
         .cluster = span_of(worker->cluster, strlen(worker->cluster)),
@@ -326,10 +326,11 @@ static enum error create(struct log_worker *worker)
     };
     error = broker_create(&broker, &worker->broker);
     uint64_t share = worker->config->log.memory_bytes / REQUEST_SHARE;
-    uint64_t size_max = REQUEST_SIZE_MAX + (uint64_t)spool_limits(worker->spool).batch_size_max;
+    uint64_t size_max =
+        REQUEST_SIZE_MAX + (uint64_t)space_limits(worker->store->cleaner).batch_size_max;
     const struct clients_options clients = {.transport = worker->transport,
                                             .broker = worker->broker,
-                                            .spool = worker->spool,
+                                            .store = worker->store,
                                             .request_size_max =
                                                 (uint32_t)(share < size_max ? share : size_max),
                                             .requests = worker->counters.slots[LOG_REQUESTS],
@@ -344,7 +345,7 @@ static enum error create(struct log_worker *worker)
     if (!error)
         apply_rules(worker);
     if (!error)
-        error = feed_create(worker->spool, wake, worker, &worker->feed);
+        error = feed_create(worker->store, wake, worker, &worker->feed);
     if (!error)
         error = transport_listen(worker->transport, worker->fd, &listener_user, worker,
                                  &worker->listener);
@@ -359,8 +360,8 @@ static void destroy(struct log_worker *worker)
         clients_stop(worker->clients); // else they would keep the device at work
     if (worker->transfer)
         transfer_stop(worker->transfer, clock_realtime_ms());
-    if (worker->spool)
-        spool_stop(worker->spool);
+    if (worker->store)
+        store_stop(worker->store);
     device_close(worker->device); // waits for what is under way, and so may still call all others
     broker_destroy(worker->broker);
     clients_destroy(worker->clients);
@@ -368,7 +369,7 @@ static void destroy(struct log_worker *worker)
     log_worker_adopt_tls(worker, NULL);
     transport_destroy(worker->transport);
     transfer_destroy(worker->transfer);
-    spool_close(worker->spool);
+    store_close(worker->store);
     feed_destroy(worker->feed);
 }
 
@@ -376,7 +377,7 @@ static void destroy(struct log_worker *worker)
 static uint64_t follow_clock(struct log_worker *worker)
 {
     const uint64_t time_ms = clock_realtime_ms(), now_ns = clock_monotonic_ns();
-    spool_follow_clock(worker->spool, time_ms, now_ns / NANOSECONDS_PER_MILLISECOND);
+    cleaner_follow_clock(worker->store->cleaner, time_ms, now_ns / NANOSECONDS_PER_MILLISECOND);
     broker_follow_clock(worker->broker, now_ns, (int64_t)time_ms);
     return time_ms;
 }
@@ -384,25 +385,25 @@ static uint64_t follow_clock(struct log_worker *worker)
 // Once a second.
 static void maintain(struct log_worker *worker)
 {
-    struct spool *spool = worker->spool;
+    struct store *store = worker->store;
     uint64_t time_ms = follow_clock(worker), now_ns = clock_monotonic_ns();
-    spool_check_device(spool);
-    device_retry(worker->device, spool_has_failed(spool));
+    journal_check_device(store->journal);
+    device_retry(worker->device, journal_has_failed(store->journal));
     if (transfer_hold(worker->transfer))
-        spool_retain(spool, time_ms);
-    spool_scrub(spool, now_ns / NANOSECONDS_PER_MILLISECOND);
-    spool_seal(spool);
+        cleaner_retain(store->cleaner, time_ms);
+    cleaner_scrub(store->cleaner, now_ns / NANOSECONDS_PER_MILLISECOND);
+    journal_seal(store->journal);
 }
 
 // A fast disk fills faster than once a second what topics need keep no longer.
 static void retain(struct log_worker *worker)
 {
-    struct spool *spool = worker->spool;
-    struct spool_space space = spool_space(spool);
-    if ((spool_awaits_retention(spool) ||
+    struct store *store = worker->store;
+    struct store_space space = space_usage(store->cleaner);
+    if ((cleaner_awaits_retention(store->cleaner) ||
          space.bytes - space.used_bytes < space.bytes / SHORT_SHARE) &&
         transfer_hold(worker->transfer))
-        spool_retain(spool, follow_clock(worker));
+        cleaner_retain(store->cleaner, follow_clock(worker));
 }
 
 // Who comes by the main thread.
@@ -435,13 +436,13 @@ static uint64_t run_transfer(struct log_worker *worker)
 // Makes a step of compaction if one is due. Returns how long the loop may sleep, in nanoseconds.
 static uint64_t compact(struct log_worker *worker, bool is_tick)
 {
-    uint32_t budget = spool_compaction_due(worker->spool);
+    uint32_t budget = compaction_due_bytes(worker->store->cleaner);
     if (is_tick || budget > 0) {
         if (!transfer_hold(worker->transfer))
             return MAINTAIN_NS;
-        worker->compacts = spool_compact(worker->spool, follow_clock(worker),
-                                         budget > 0 ? budget : SPOOL_COMPACT_STEP);
-        if (spool_compaction_due(worker->spool) > 0)
+        worker->compacts = cleaner_compact(worker->store->cleaner, follow_clock(worker),
+                                           budget > 0 ? budget : STORE_COMPACT_STEP);
+        if (compaction_due_bytes(worker->store->cleaner) > 0)
             return 0;
     }
     return worker->compacts ? COMPACT_NS : MAINTAIN_NS;
@@ -458,7 +459,7 @@ static void finish_requests(struct log_worker *worker)
         if (!clients_wind_down(worker->clients))
             until_ns = min_u64(until_ns, transport_now_ns(transport) + FAREWELL_NS);
         clients_poll(worker->clients);
-        spool_submit(worker->spool);
+        store_submit(worker->store);
         transport_turn(transport, transport_now_ns(transport) + NANOSECONDS_PER_MILLISECOND);
     } while (transport_usage(transport).connections > 0 && transport_now_ns(transport) < until_ns);
 }
@@ -471,7 +472,7 @@ static void *run(void *argument)
     bool works = !worker->error;
     sem_post(&worker->started);
     const struct log_parts parts = {worker->transport, worker->clients, worker->broker,
-                                    worker->spool};
+                                    worker->store};
     uint64_t sleep_ns = 0;
     while (works && !atomic_load_explicit(&worker->stop, memory_order_acquire)) {
         log_counters_publish(&worker->counters, &parts);
@@ -489,23 +490,23 @@ static void *run(void *argument)
             retain(worker);
             log_transfer_publish(worker->stats, worker->transfer);
             clients_make_way(worker->clients);
-        } else if (spool_awaits_retention(worker->spool))
+        } else if (cleaner_awaits_retention(worker->store->cleaner))
             retain(worker);
         uint64_t pause_ns = compact(worker, after_ns / COMPACT_NS != now_ns / COMPACT_NS);
-        if (spool_erase(worker->spool, after_ns / NANOSECONDS_PER_MILLISECOND))
+        if (cleaner_erase(worker->store->cleaner, after_ns / NANOSECONDS_PER_MILLISECOND))
             pause_ns = min_u64(pause_ns, COMPACT_NS);
         sleep_ns = pause_ns < sleep_ns ? pause_ns : sleep_ns;
         take_rules(worker);
         clients_poll(worker->clients);
         take_in_guests(worker);
         feed_turn(worker->feed);
-        spool_submit(worker->spool);
-        uint64_t flush_ms = spool_flush_due_ms(worker->spool);
+        store_submit(worker->store);
+        uint64_t flush_ms = journal_flush_due_ms(worker->store->journal);
         if (flush_ms < sleep_ns / NANOSECONDS_PER_MILLISECOND)
             sleep_ns = flush_ms * NANOSECONDS_PER_MILLISECOND;
         struct look *look = atomic_exchange_explicit(&worker->wanted, NULL, memory_order_acquire);
         if (look) {
-            look->look(look->context, worker->spool);
+            look->look(look->context, worker->store);
             look->is_done = true;
             sem_post(&look->done);
         }
@@ -672,7 +673,7 @@ const struct broker *log_worker_broker(const struct log_worker *worker)
 }
 
 enum error log_worker_look(struct log_worker *worker,
-                           void (*look)(void *context, const struct spool *spool), void *context)
+                           void (*look)(void *context, const struct store *store), void *context)
 {
     struct look wanted = {.look = look, .context = context};
     struct timespec until;
@@ -710,26 +711,26 @@ enum error log_worker_connect(struct log_worker *worker, int *fd)
 }
 
 struct examination {
-    struct spool *spool;
+    struct store *store;
     const struct span *topic;
-    struct spool_verification *verification;
+    struct store_verification *verification;
     enum error error;
 };
 
-static void examine(void *context, const struct spool *spool)
+static void examine(void *context, const struct store *store)
 {
     struct examination *examination = context;
     if (examination->topic)
-        examination->error = spool_verify(examination->spool, *examination->topic);
+        examination->error = cleaner_verify(examination->store->cleaner, *examination->topic);
     if (!examination->error)
-        *examination->verification = *spool_verification(examination->spool);
+        *examination->verification = *cleaner_verification(examination->store->cleaner);
 }
 
 enum error log_worker_verify(struct log_worker *worker, const struct span *topic,
-                             struct spool_verification *verification)
+                             struct store_verification *verification)
 {
     struct examination examination = {
-        .spool = worker->spool, .topic = topic, .verification = verification};
+        .store = worker->store, .topic = topic, .verification = verification};
     enum error error = log_worker_look(worker, examine, &examination);
     return error ? error : examination.error;
 }
@@ -741,7 +742,7 @@ struct abort_request {
     enum error error;
 };
 
-static void advance_abort(void *context, const struct spool *spool)
+static void advance_abort(void *context, const struct store *store)
 {
     struct abort_request *request = context;
     struct log_worker *worker = request->worker;
@@ -751,7 +752,7 @@ static void advance_abort(void *context, const struct spool *spool)
     request->has_begun = true;
     request->is_pending =
         transactions_is_aborting(broker_transactions(worker->broker), request->id);
-    spool_submit(worker->spool);
+    store_submit(worker->store);
 }
 
 enum error log_worker_abort_transaction(struct log_worker *worker, const struct span *id)

@@ -63,7 +63,7 @@ int log_worker_stats_fd(const struct log_worker *worker);                     //
 // Tells those who read its statistics which configuration runs. The main thread's.
 void log_worker_set_revision(struct log_worker *worker, uint64_t revision);
 
-struct spool;
+struct store;
 
 // The broker may be used only inside a callback of log_worker_look().
 const struct broker *log_worker_broker(const struct log_worker *worker);
@@ -71,7 +71,7 @@ const struct broker *log_worker_broker(const struct log_worker *worker);
 // Calls `look` on the log's thread, between two turns, and waits for that. ERROR_TIMEOUT: the log
 // does not answer, and `look` will not be called.
 enum error log_worker_look(struct log_worker *worker,
-                           void (*look)(void *context, const struct spool *spool), void *context);
+                           void (*look)(void *context, const struct store *store), void *context);
 
 // A connection to the broker as its clients have it, without an address and without TLS: `*fd` is
 // the caller's, and closed by the other side if others took the last room meanwhile. Waits for
@@ -80,12 +80,12 @@ enum error log_worker_look(struct log_worker *worker,
 enum error log_worker_connect(struct log_worker *worker, int *fd);
 
 struct span;
-struct spool_verification;
+struct store_verification;
 
-// Begins a verification as spool_verify() does, unless `topic` is NULL; then, or else at once,
+// Begins a verification as cleaner_verify() does, unless `topic` is NULL; then, or else at once,
 // tells how it goes. ERROR_TIMEOUT: the log does not answer.
 enum error log_worker_verify(struct log_worker *worker, const struct span *topic,
-                             struct spool_verification *verification);
+                             struct store_verification *verification);
 
 // Aborts a transaction, and waits until that is durable. Errors as transactions_abort().
 // ERROR_TIMEOUT: the log is slow or has failed, and the abort may still take effect.

@@ -44,7 +44,7 @@ static bool open_intake(struct ask *ask, uint64_t *pool, uint64_t limit)
 {
     if (*pool + ask->size > limit ||
         !(ask->intake =
-              intake_create(ask->clients->options.spool, ask->size, &ask->clients->spare_intake)))
+              intake_create(ask->clients->options.store, ask->size, &ask->clients->spare_intake)))
         return false;
     ask->pool = pool;
     *pool += ask->size;
@@ -68,7 +68,7 @@ bool request_memory_reserve(struct ask *ask)
     static struct log_limit limit = LOG_LIMIT(1, 60ULL * NANOSECONDS_PER_SECOND);
     struct clients *clients = ask->clients;
     // Appending the received batches may need memory too.
-    uint64_t share = spool_memory(clients->options.spool).size / RECEIVE_SHARE;
+    uint64_t share = partitions_memory(clients->options.store->partitions).size / RECEIVE_SHARE;
     if (open_intake(ask, &clients->receiving, share - share / EXPRESS_SHARE))
         return true;
     if (ask->size <= BUFFER_LARGE_SIZE) {

@@ -8,7 +8,7 @@
 #include "storage/kafka/admin/changes.h"
 #include "storage/kafka/data/data.h"
 #include "storage/kafka/transactions/transactions.h"
-#include "storage/log/isolation.h"
+#include "storage/log/partitions/isolation.h"
 #include "storage/record/record.h"
 
 #define CLOCK_STEP_MIN_MS 2000 // less may be a delay between the readings of the two clocks
@@ -118,17 +118,17 @@ void broker_end(struct broker_exchange *exchange)
 }
 
 struct loading {
-    struct spool_read read; // first
+    struct store_read read; // first
     enum error error;
 };
 
-static void read_done(struct spool_read *read, enum error error)
+static void read_done(struct store_read *read, enum error error)
 {
     ((struct loading *)read)->error = error;
 }
 
 // Returns the offset behind the records, or 0 where there are none.
-static uint64_t load_records(struct broker *broker, const struct spool_read *read)
+static uint64_t load_records(struct broker *broker, const struct store_read *read)
 {
     uint64_t next = 0;
     for (uint32_t i = 0; i < read->count; i++) {
@@ -151,20 +151,22 @@ static uint64_t load_records(struct broker *broker, const struct spool_read *rea
 // What cannot be read just now is not forgotten: then there is no broker.
 static enum error load(struct broker *broker)
 {
-    struct spool *spool = broker->context->options.spool;
-    struct partition *partition = spool_partition(spool, span_of_string(SPOOL_OFFSETS_TOPIC), 0);
+    struct store *store = broker->context->options.store;
+    struct partition *partition =
+        partitions_find(store->partitions, span_of_string(STORE_OFFSETS_TOPIC), 0);
     if (!partition)
         return ERROR_NONE;
-    struct spool_offsets offsets = spool_offsets(partition);
+    struct store_offsets offsets = partition_offsets(partition);
     for (uint64_t offset = offsets.first; offset < offsets.next;) {
         struct loading loading = {.read.done = read_done};
-        if (!spool_read(spool, partition, offset, 1u << 20, &loading.read, &loading.error))
+        if (!partition_read(store->partitions, partition, offset, 1u << 20, &loading.read,
+                            &loading.error))
             while (loading.read.under_way)
-                spool_wait(spool);
+                store_wait(store);
         if (loading.error)
             return loading.error;
         uint64_t next = load_records(broker, &loading.read);
-        spool_read_end(&loading.read);
+        partition_read_end(&loading.read);
         if (next <= offset)
             break;
         offset = next;
@@ -263,6 +265,6 @@ struct broker_figures broker_figures(const struct broker *broker)
         .committed_transactions = transactions.committed,
         .aborted_transactions = transactions.aborted,
         .expired_transactions = transactions.expired,
-        .aborted_ranges = isolation_aborted(broker->context->options.spool)->count,
+        .aborted_ranges = isolation_aborted(broker->context->options.store->partitions)->count,
     };
 }

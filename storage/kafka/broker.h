@@ -8,7 +8,7 @@
 struct broker;
 
 // Loads what is known of consumer groups and transactions, and waits for it. Errors as
-// spool_read().
+// partition_read().
 enum error broker_create(const struct broker_options *options, struct broker **broker);
 
 // What it was asked may end later. NULL is allowed.

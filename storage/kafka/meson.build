@@ -10,6 +10,6 @@ subdir('admin')
 
 kafka_lib = static_library('kafka', kafka_sources,
   'broker.c',
-  include_directories: root, dependencies: [spool_dep])
+  include_directories: root, dependencies: [store_dep])
 kafka_dep = declare_dependency(
-  link_with: kafka_lib, include_directories: root, dependencies: [spool_dep])
+  link_with: kafka_lib, include_directories: root, dependencies: [store_dep])

@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "base/os/pages.h"
-#include "storage/log/now.h"
+#include "storage/log/journal/now.h"
+#include "storage/log/journal/superblock.h"
+#include "storage/log/maintenance/cleaner.h"
 #include "storage/log/overlay.h"
-#include "storage/log/spool_priv.h"
-#include "storage/log/superblock.h"
 
 #define MEMORY     (8u << 20)   // bytes, of the log that is opened; nothing is appended
 #define WRITES_MAX (2ull << 30) // bytes that opening may write, and no more than there are
@@ -16,7 +16,7 @@
 struct check {
     struct scan scan; // first
     struct health *health;
-    const struct spool *spool;
+    const struct store *store;
     uint32_t partition, segment;
 };
 
@@ -94,8 +94,8 @@ static void read_readable(struct device *device, uint64_t offset, uint8_t *memor
 
 static enum error check_segment(struct check *check)
 {
-    const struct spool *spool = check->spool;
-    const struct segment *segment = &spool->directory.segments[check->segment];
+    const struct store *store = check->store;
+    const struct segment *segment = &store->partitions->directory.segments[check->segment];
     enum error error = ERROR_NONE;
     check->scan = scan_segment(segment->used, segment->first_offset, segment->next_offset, found);
     check->scan.whole = !segment->merged;
@@ -107,8 +107,8 @@ static enum error check_segment(struct check *check)
         error = pages_map(size, &memory);
         if (error)
             return error;
-        read_readable(spool->device, segment_offset(&spool->layout, check->segment) + from, memory,
-                      size);
+        read_readable(store->journal->device,
+                      segment_offset(&store->journal->layout, check->segment) + from, memory, size);
         scan_range(&check->scan, span_of(memory, size));
         check->health->checked += size;
         pages_unmap(memory, size);
@@ -139,7 +139,7 @@ static enum error check_partition(struct check *check, uint32_t topic,
 
 static enum error check_topics(struct check *check)
 {
-    const struct directory *directory = &check->spool->directory;
+    const struct directory *directory = &check->store->partitions->directory;
     struct health *health = check->health;
     enum error error = ERROR_NONE;
     health->free_segments = directory->free_count;
@@ -165,17 +165,17 @@ static enum error check_topics(struct check *check)
 
 static enum error check_log(struct device *device, struct health *health, char *why)
 {
-    struct spool_options options = {.memory = MEMORY};
-    struct spool *spool;
-    enum error error = spool_open(device, &options, &spool, why);
+    struct store_options options = {.memory = MEMORY};
+    struct store *store;
+    enum error error = store_open(device, &options, &store, why);
     if (error)
         return error;
-    struct check check = {.health = health, .spool = spool};
-    health->opening = *spool_figures(spool);
+    struct check check = {.health = health, .store = store};
+    health->opening = *store_figures(store);
     error = check_topics(&check);
     if (error)
         snprintf(why, ERRBUF_SIZE, "cannot read all segments: %s", error_text(error));
-    spool_close(spool);
+    store_close(store);
     return error;
 }
 
@@ -186,7 +186,7 @@ enum error health_check(struct device *device, struct health **health, char *why
     struct health *made = *health = calloc(1, sizeof(*made));
     if (!made)
         return error_explain(why, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory");
-    enum error error = superblocks_read(device, SPOOL_FORMAT_IF_BLANK, &found, why);
+    enum error error = superblocks_read(device, STORE_FORMAT_IF_BLANK, &found, why);
     if (error)
         return error;
     if (found.unformatted)

@@ -2,8 +2,8 @@
 // every batch that does not hold. For `weirctl log check`.
 #pragma once
 
-#include "storage/log/scan.h"
-#include "storage/log/spool.h"
+#include "storage/log/format/scan.h"
+#include "storage/log/store.h"
 
 #define HEALTH_ROTS_MAX 1000u // that are listed; all are counted
 #define HEALTH_NAME     250u
@@ -11,7 +11,7 @@
 struct health_topic {
     char name[HEALTH_NAME];
     uint32_t partitions;
-    enum spool_durability durability;
+    enum store_durability durability;
     bool compacted;
 };
 
@@ -41,7 +41,7 @@ struct health {
         uint32_t size;     // bytes
     } snapshots[2];
     uint32_t frames;              // that hold, in the journal
-    struct spool_figures opening; // what opening brings, and finds missing or rotten
+    struct store_figures opening; // what opening brings, and finds missing or rotten
     uint32_t topic_count, partition_count;
     struct health_topic *topics;         // owned
     struct health_partition *partitions; // owned
@@ -51,7 +51,7 @@ struct health {
     struct health_rot rots[HEALTH_ROTS_MAX];
 };
 
-// Errors and `why` as spool_open(): then the health has what was found before. `device` is
+// Errors and `why` as store_open(): then the health has what was found before. `device` is
 // borrowed. Free it in either case.
 enum error health_check(struct device *device, struct health **health, char *why);
 void health_free(struct health *health); // NULL is allowed

@@ -1,44 +1,9 @@
-spool_lib = static_library('spool',
-  'aborted.c',
-  'aging.c',
-  'arena.c',
-  'check.c',
-  'compact.c',
-  'compact_due.c',
-  'compact_merge.c',
-  'compact_progress.c',
-  'directory.c',
-  'erase.c',
-  'find.c',
-  'flush.c',
-  'frame.c',
-  'index.c',
-  'isolation.c',
-  'journal.c',
-  'keys.c',
-  'layout.c',
-  'now.c',
-  'overlay.c',
-  'partition.c',
-  'producers.c',
-  'read.c',
-  'read_cache.c',
-  'recover.c',
-  'retain.c',
-  'rewrite.c',
-  'roll.c',
-  'salvage.c',
-  'scan.c',
-  'scrub.c',
-  'settle.c',
-  'slot.c',
-  'snapshot.c',
-  'space.c',
-  'spool.c',
-  'strangers.c',
-  'superblock.c',
-  'topic.c',
-  'verify.c',
+store_sources = files('check.c', 'overlay.c', 'store.c', 'write.c')
+subdir('format')
+subdir('journal')
+subdir('partitions')
+subdir('maintenance')
+store_lib = static_library('log_store', store_sources,
   include_directories: root, dependencies: [device_dep, record_dep])
-spool_dep = declare_dependency(
-  link_with: spool_lib, include_directories: root, dependencies: [device_dep, record_dep])
+store_dep = declare_dependency(
+  link_with: store_lib, include_directories: root, dependencies: [device_dep, record_dep])

@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "base/os/pages.h"
-#include "storage/log/now.h"
+#include "storage/log/journal/now.h"
 
 #define BLOCK_NONE UINT32_MAX
 

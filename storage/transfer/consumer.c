@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/os/clock.h"
-#include "storage/log/isolation.h"
+#include "storage/log/partitions/isolation.h"
 #include "storage/transfer/consumer_priv.h"
 
 #define TURN_READS      16u // with TURN_BYTES, bounds how long clients wait for a turn
@@ -14,8 +14,10 @@
 
 struct partition *lane_partition(const struct lane *lane)
 {
-    const struct spool *spool = lane->consumer->positions->spool;
-    return spool_find_topic_id(spool, lane->position->key.topic_id) ? lane->partition : NULL;
+    const struct store *store = lane->consumer->positions->store;
+    return partitions_find_topic_id(store->partitions, lane->position->key.topic_id)
+               ? lane->partition
+               : NULL;
 }
 
 uint64_t lane_lag(const struct lane *lane)
@@ -23,7 +25,7 @@ uint64_t lane_lag(const struct lane *lane)
     const struct partition *partition = lane_partition(lane);
     if (!partition || lane->dropped)
         return 0;
-    struct spool_offsets offsets = spool_offsets(partition);
+    struct store_offsets offsets = partition_offsets(partition);
     uint64_t from = MAX(lane->position->offset, offsets.first);
     uint64_t end = MIN(offsets.next, lane->end_offset);
     return end > from ? end - from : 0;
@@ -45,7 +47,7 @@ static void make_ready(struct lane *lane)
     lane->consumer->ready_end = &lane->next_ready;
 }
 
-static void records_arrived(struct spool_watch *watch)
+static void records_arrived(struct store_watch *watch)
 {
     make_ready((struct lane *)watch);
 }
@@ -95,8 +97,8 @@ static void wake_sleepers(struct consumer *consumer, uint64_t now_ms)
 // of the aborted batches and markers before them. The unpacker skips the other markers.
 static void select_committed(struct consumer *consumer)
 {
-    const struct spool_read *read = &consumer->read;
-    struct spool_read *committed = &consumer->committed;
+    const struct store_read *read = &consumer->read;
+    struct store_read *committed = &consumer->committed;
     const uint8_t *end = NULL; // of the last selected batch
     committed->count = 0;
     consumer->skipped_end = 0;
@@ -104,13 +106,13 @@ static void select_committed(struct consumer *consumer)
         for (size_t size = 0; size < piece->size; size += batch_size_at(piece->data + size)) {
             const uint8_t *at = piece->data + size;
             const struct batch batch = batch_header_at(at);
-            if (isolation_is_aborted(read->spool, read->partition, &batch) ||
+            if (isolation_is_aborted(read->partitions, read->partition, &batch) ||
                 (!end && (batch.attributes & BATCH_CONTROL))) {
                 consumer->skipped_end = end ? consumer->skipped_end : batch_next_offset_at(at);
                 continue;
             }
             bool is_apart = committed->count == 0 || at != end;
-            if (is_apart && committed->count == SPOOL_PIECES)
+            if (is_apart && committed->count == STORE_PIECES)
                 return;
             if (is_apart)
                 committed->pieces[committed->count++] = span_of(at, 0);
@@ -119,7 +121,7 @@ static void select_committed(struct consumer *consumer)
         }
 }
 
-static void read_done(struct spool_read *read, enum error error)
+static void read_done(struct store_read *read, enum error error)
 {
     struct consumer *consumer = (struct consumer *)read;
     isolation_cut_read(read);
@@ -129,7 +131,7 @@ static void read_done(struct spool_read *read, enum error error)
 }
 
 // Moves the position into the partition's range of offsets.
-static void skip_deleted(struct lane *lane, struct spool_offsets offsets, uint64_t now_ms)
+static void skip_deleted(struct lane *lane, struct store_offsets offsets, uint64_t now_ms)
 {
     static struct log_limit limit = LOG_LIMIT(1, 60ull * NANOSECONDS_PER_SECOND);
     uint64_t offset = lane->position->offset;
@@ -138,7 +140,7 @@ static void skip_deleted(struct lane *lane, struct spool_offsets offsets, uint64
     if (offset >= offsets.first)
         return;
     char topic[CONFIG_TOPIC_NAME_MAX + 1];
-    struct span name = spool_topic_view(lane->topic).name;
+    struct span name = topic_view(lane->topic).name;
     snprintf(topic, sizeof(topic), "%.*s", (int)name.size, (const char *)name.data);
     lane->consumer->counts->lost += offsets.first - offset;
     log_limited(&limit, LOG_WARNING, "records were deleted before they were forwarded or delayed",
@@ -162,18 +164,18 @@ static void begin_read(struct consumer *consumer, uint64_t now_ms)
         consumer->stale = true;
         return;
     }
-    struct spool_offsets offsets = spool_offsets(partition);
+    struct store_offsets offsets = partition_offsets(partition);
     skip_deleted(lane, offsets, now_ms);
     if (lane->position->offset >= offsets.stable) {
         lane->state = LANE_WATCHING;
-        return spool_watch(partition, &lane->watch);
+        return partition_watch(partition, &lane->watch);
     }
     lane->state = LANE_READING;
     consumer->reading = lane;
     enum error error;
     consumer->read_ended = false;
-    if (spool_read(consumer->positions->spool, partition, lane->position->offset, lane->read_size,
-                   &consumer->read, &error))
+    if (partition_read(consumer->positions->store->partitions, partition, lane->position->offset,
+                       lane->read_size, &consumer->read, &error))
         read_done(&consumer->read, error);
 }
 
@@ -181,7 +183,7 @@ static void begin_read(struct consumer *consumer, uint64_t now_ms)
 static size_t end_read(struct consumer *consumer, uint64_t now_ms)
 {
     struct lane *lane = consumer->reading;
-    struct spool_read *read = &consumer->read;
+    struct store_read *read = &consumer->read;
     enum error error = consumer->read_error;
     size_t size = 0;
     for (uint32_t i = 0; i < read->count; i++)
@@ -200,7 +202,7 @@ static size_t end_read(struct consumer *consumer, uint64_t now_ms)
         lane_release(lane, lane->position->offset,
                      now_ms + (is_busy ? BUSY_RETRY_MS : FAILED_RETRY_MS), now_ms);
     }
-    spool_read_end(read);
+    partition_read_end(read);
     return size;
 }
 
@@ -221,7 +223,7 @@ uint64_t consumer_turn(struct consumer *consumer, uint64_t now_ms)
     return now_ms;
 }
 
-static void add_lane(struct consumer *consumer, struct topic *topic, const struct spool_topic *view,
+static void add_lane(struct consumer *consumer, struct topic *topic, const struct store_topic *view,
                      uint32_t index)
 {
     struct position_key key = {.partition = index};
@@ -239,7 +241,7 @@ static void add_lane(struct consumer *consumer, struct topic *topic, const struc
         .watch.called = records_arrived,
         .consumer = consumer,
         .position = position,
-        .partition = spool_partition(consumer->positions->spool, view->name, index),
+        .partition = partitions_find(consumer->positions->store->partitions, view->name, index),
         .topic = topic,
         .read_size = consumer->ops->read_size,
         .end_offset = UINT64_MAX,
@@ -249,7 +251,7 @@ static void add_lane(struct consumer *consumer, struct topic *topic, const struc
     consumer->lane_count++;
     position->used = true;
     if (position->offset == 0) // what was deleted before the consumer began is not lost
-        position->offset = spool_offsets(lane->partition).first;
+        position->offset = partition_offsets(lane->partition).first;
     make_ready(lane);
 }
 
@@ -257,8 +259,8 @@ static void free_lane(struct lane *lane)
 {
     struct partition *partition = lane_partition(lane);
     if (partition)
-        spool_release_hold(lane->consumer->positions->spool, partition);
-    spool_unwatch(&lane->watch);
+        partition_release_hold(lane->consumer->positions->store->partitions, partition);
+    partition_unwatch(&lane->watch);
     lane->position->used = false;
     lane->consumer->lane_count--;
     free(lane);
@@ -270,7 +272,7 @@ static bool is_wanted(const struct lane *lane)
         return false;
     if (lane->end_offset != UINT64_MAX)
         return lane->position->offset < lane->end_offset;
-    return lane->consumer->ops->selects(lane->consumer, spool_topic_view(lane->topic).name);
+    return lane->consumer->ops->selects(lane->consumer, topic_view(lane->topic).name);
 }
 
 static void drop_lanes(struct consumer *consumer)
@@ -301,8 +303,9 @@ void consumer_select(struct consumer *consumer)
     struct topic *topic;
     consumer->stale = false;
     drop_lanes(consumer);
-    for (uint32_t at = 0; (topic = spool_next_topic(consumer->positions->spool, &at));) {
-        struct spool_topic view = spool_topic_view(topic);
+    for (uint32_t at = 0;
+         (topic = partitions_next_topic(consumer->positions->store->partitions, &at));) {
+        struct store_topic view = topic_view(topic);
         if (!consumer->ops->selects(consumer, view.name))
             continue;
         for (uint32_t i = 0; i < view.partitions; i++)
@@ -314,14 +317,15 @@ void consumer_release_holds(struct consumer *consumer)
 {
     for (const struct lane *lane = consumer->lanes; lane; lane = lane->next)
         if (lane_partition(lane))
-            spool_release_hold(consumer->positions->spool, lane->partition);
+            partition_release_hold(consumer->positions->store->partitions, lane->partition);
 }
 
 void consumer_hold(struct consumer *consumer)
 {
     for (const struct lane *lane = consumer->lanes; consumer->holds && lane; lane = lane->next)
         if (!lane->dropped && lane_partition(lane))
-            spool_hold(consumer->positions->spool, lane->partition, lane->position->stored);
+            partition_hold(consumer->positions->store->partitions, lane->partition,
+                           lane->position->stored);
 }
 
 void consumer_init(struct consumer *consumer, const struct consumer_ops *ops,
@@ -341,7 +345,7 @@ void consumer_fini(struct consumer *consumer)
 {
     struct lane *lane;
     if (consumer->reading && consumer->read_ended)
-        spool_read_end(&consumer->read);
+        partition_read_end(&consumer->read);
     while ((lane = consumer->lanes)) {
         consumer->lanes = lane->next;
         free_lane(lane);

@@ -16,7 +16,7 @@ enum lane_state {
 
 // The owner's struct for a lane begins with this one. The rest begins as zeros.
 struct lane {
-    struct spool_watch watch; // first
+    struct store_watch watch; // first
     struct consumer *consumer;
     struct position *position;
     struct partition *partition; // use lane_partition()
@@ -38,13 +38,13 @@ struct consumer_ops {
     bool (*selects)(const struct consumer *consumer, struct span topic);
     bool (*has_capacity)(const struct consumer *consumer);
     // Gets the committed batches at the lane's position, which are borrowed for the call.
-    void (*take)(struct lane *lane, const struct spool_read *read, uint64_t now_ms);
+    void (*take)(struct lane *lane, const struct store_read *read, uint64_t now_ms);
     // Called when a lane's topic is deleted or no longer selected. May be NULL.
     void (*drop)(struct lane *lane);
 };
 
 struct consumer {
-    struct spool_read read; // first
+    struct store_read read; // first
     const struct consumer_ops *ops;
     struct positions *positions;
     struct transfer_counts *counts; // borrowed
@@ -55,7 +55,7 @@ struct consumer {
     uint32_t lane_count;
     struct lane *ready, **ready_end;
     struct lane *reading;
-    struct spool_read committed; // only its pieces, which lie within those of `read`
+    struct store_read committed; // only its pieces, which lie within those of `read`
     uint64_t skipped_end;        // where to continue if `committed` is empty
     bool read_ended;
     enum error read_error;

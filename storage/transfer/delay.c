@@ -41,7 +41,7 @@ struct routing {
     struct move *move;
     uint64_t now_ms;
     struct destination level;
-    struct spool_topic target; // of the last record; `partitions` is 0 before the first
+    struct store_topic target; // of the last record; `partitions` is 0 before the first
     uint32_t target_size_max;
 };
 
@@ -67,13 +67,14 @@ const char *delay_find_target(const struct config_log *config, struct span topic
     return NULL;
 }
 
-static uint32_t batch_size_max(const struct spool *spool, const struct spool_topic *topic)
+static uint32_t batch_size_max(const struct store *store, const struct store_topic *topic)
 {
-    return topic->batch_size_max ? topic->batch_size_max : spool_limits(spool).batch_size_max;
+    return topic->batch_size_max ? topic->batch_size_max
+                                 : space_limits(store->cleaner).batch_size_max;
 }
 
 // Returns why the topic cannot take the record, or NULL.
-static const char *misfit(const struct spool_topic *topic, uint32_t size_max,
+static const char *misfit(const struct store_topic *topic, uint32_t size_max,
                           const struct record *record)
 {
     if (record_payload_size(record) + OUTPUT_OVERHEAD > size_max)
@@ -83,17 +84,17 @@ static const char *misfit(const struct spool_topic *topic, uint32_t size_max,
     return NULL;
 }
 
-static uint64_t free_bytes(const struct spool *spool)
+static uint64_t free_bytes(const struct store *store)
 {
-    struct spool_space space = spool_space(spool);
+    struct store_space space = space_usage(store->cleaner);
     return space.bytes - space.used_bytes;
 }
 
 // Pending records need free segments to move on. A log that is full of them would never drain.
-static uint64_t headroom_bytes(const struct spool *spool)
+static uint64_t headroom_bytes(const struct store *store)
 {
-    uint64_t headroom = (uint64_t)HEADROOM_SEGMENTS * spool_limits(spool).segment_size;
-    uint64_t share = spool_space(spool).bytes / HEADROOM_SHARE;
+    uint64_t headroom = (uint64_t)HEADROOM_SEGMENTS * space_limits(store->cleaner).segment_size;
+    uint64_t share = space_usage(store->cleaner).bytes / HEADROOM_SHARE;
     return MIN(headroom, share);
 }
 
@@ -106,7 +107,7 @@ static uint64_t unread_bytes(const struct consumer *consumer)
         uint64_t lag = lane_lag(lane); // a watching lane has some behind an open transaction
         if (lag == 0)
             continue;
-        struct spool_offsets offsets = spool_offsets(lane->partition);
+        struct store_offsets offsets = partition_offsets(lane->partition);
         bytes +=
             (uint64_t)((unsigned __int128)offsets.bytes * lag / (offsets.next - offsets.first));
     }
@@ -115,7 +116,7 @@ static uint64_t unread_bytes(const struct consumer *consumer)
 
 static uint64_t pending_bytes_max(const struct delay *delay)
 {
-    return spool_space(delay->spool).bytes / 100 * delay->config->max_delayed_percent;
+    return space_usage(delay->store->cleaner).bytes / 100 * delay->config->max_delayed_percent;
 }
 
 struct transfer_delay_space delay_space(const struct delay *delay)
@@ -130,12 +131,12 @@ struct transfer_delay_space delay_space(const struct delay *delay)
 // of free space. Otherwise the producers' last batch could stop it for good.
 static bool intake_has_space(const struct delay *delay)
 {
-    uint64_t segment_size = spool_limits(delay->spool).segment_size;
-    uint64_t needed = headroom_bytes(delay->spool) * 3 / 4 / segment_size * segment_size;
+    uint64_t segment_size = space_limits(delay->store->cleaner).segment_size;
+    uint64_t needed = headroom_bytes(delay->store) * 3 / 4 / segment_size * segment_size;
     for (const struct move *move = delay->moves; move < delay->moves + DELAY_MOVES; move++)
         if (move->unsent && move->lane->consumer == &delay->intake)
             needed += move->size;
-    return free_bytes(delay->spool) >= needed &&
+    return free_bytes(delay->store) >= needed &&
            unread_bytes(&delay->levels) < pending_bytes_max(delay) / 4 * 5;
 }
 
@@ -145,29 +146,29 @@ const char *delay_check_space(const struct delay *delay)
     if (space.bytes >= space.max_bytes)
         return "Pending records have reached log.max-delayed-percent. Drop some with weirctl delay "
                "drop, or raise the limit.";
-    if (free_bytes(delay->spool) >= headroom_bytes(delay->spool))
+    if (free_bytes(delay->store) >= headroom_bytes(delay->store))
         return NULL;
     return "The log is too full for more delayed records. Lower the retention of topics, or raise "
            "log.size.";
 }
 
-const char *delay_check(const struct spool *spool, const char *target, const struct record *record)
+const char *delay_check(const struct store *store, const char *target, const struct record *record)
 {
     uint64_t due_ms;
     if (!delay_read_header(record, &due_ms) || (due_ms > 0 && due_ms < DUE_MIN_MS) ||
         due_ms >= DUE_END_MS)
         return "The " DELAY_HEADER " header must be milliseconds since 1970, as decimal text.";
     if (record_payload_size(record) + OUTPUT_OVERHEAD + ENVELOPE_FIXED_SIZE + strlen(target) >
-        spool_limits(spool).batch_size_max)
+        space_limits(store->cleaner).batch_size_max)
         return "The record is too large for a delay topic.";
-    const struct topic *topic = spool_find_topic(spool, span_of_string(target));
+    const struct topic *topic = partitions_find_topic(store->partitions, span_of_string(target));
     if (!topic)
         return NULL;
-    const struct spool_topic view = spool_topic_view(topic);
-    return misfit(&view, batch_size_max(spool, &view), record);
+    const struct store_topic view = topic_view(topic);
+    return misfit(&view, batch_size_max(store, &view), record);
 }
 
-static void topic_created(struct spool_waiter *waiter, enum error error)
+static void topic_created(struct store_waiter *waiter, enum error error)
 {
     delay_of(waiter, waiter)->waiting = false;
 }
@@ -177,15 +178,16 @@ static void ensure_topic(struct delay *delay, struct span name, uint32_t partiti
                          uint64_t now_ms)
 {
     error_buffer why;
-    if (delay->waiting || spool_find_topic(delay->spool, name))
+    if (delay->waiting || partitions_find_topic(delay->store->partitions, name))
         return;
-    struct spool_topic options = broker_new_topic(spool_defaults(delay->spool), name, partitions);
+    struct store_topic options =
+        broker_new_topic(partitions_defaults(delay->store->partitions), name, partitions);
     if (span_equal(name, levels_name))
         options.retention_ms = options.retention_bytes = UINT64_MAX; // see trim_levels()
-    if (spool_check_topic(delay->spool, &options, why))
+    if (space_check_topic(delay->store->cleaner, &options, why))
         return report(delay, now_ms + ERROR_SHOWN_MS, "cannot create topic %.*s: %.200s",
                       (int)name.size, (const char *)name.data, why);
-    delay->waiting = !spool_create_topic(delay->spool, &options, &delay->waiter);
+    delay->waiting = !store_create_topic(delay->store, &options, &delay->waiter);
 }
 
 static uint32_t default_partitions(const struct delay *delay)
@@ -208,7 +210,8 @@ static enum error park(struct routing *routing, uint32_t level, const struct env
         envelope_write(envelope, key);
         record.key.data = key;
     }
-    routing->level.partition = spool_partition(routing->delay->spool, levels_name, level);
+    routing->level.partition =
+        partitions_find(routing->delay->store->partitions, levels_name, level);
     enum error error = move_add(routing->move, &routing->level, &record, routing->now_ms);
     if (key != small)
         free(key);
@@ -218,14 +221,14 @@ static enum error park(struct routing *routing, uint32_t level, const struct env
 // Returns false if the topic does not exist.
 static bool find_target(struct routing *routing, struct span name)
 {
-    const struct spool *spool = routing->delay->spool;
+    const struct store *store = routing->delay->store;
     if (routing->target.partitions > 0 && span_equal(name, routing->target.name))
         return true;
-    const struct topic *topic = spool_find_topic(spool, name);
+    const struct topic *topic = partitions_find_topic(store->partitions, name);
     if (!topic)
         return false;
-    routing->target = spool_topic_view(topic);
-    routing->target_size_max = batch_size_max(spool, &routing->target);
+    routing->target = topic_view(topic);
+    routing->target_size_max = batch_size_max(store, &routing->target);
     return true;
 }
 
@@ -275,17 +278,17 @@ static enum error route(struct routing *routing, const struct envelope *envelope
         ensure_topic(delay, envelope->target, default_partitions(delay), now_ms);
         return park(routing, delay->waiting ? 0 : RETRY_LEVEL, envelope, record, wrapped);
     }
-    const struct spool_topic *target = &routing->target;
+    const struct store_topic *target = &routing->target;
     const char *problem = misfit(target, routing->target_size_max, &record);
     if (problem) {
         report(delay, now_ms + delay_level_ms(RETRY_LEVEL) + ERROR_SHOWN_MS, "topic %.*s: %s",
                (int)target->name.size, (const char *)target->name.data, problem);
         return park(routing, RETRY_LEVEL, envelope, record, wrapped);
     }
-    struct destination destination = {
-        .partition =
-            spool_partition(delay->spool, target->name, envelope->partition % target->partitions),
-        .batch_size_max = routing->target_size_max};
+    struct destination destination = {.partition =
+                                          partitions_find(delay->store->partitions, target->name,
+                                                          envelope->partition % target->partitions),
+                                      .batch_size_max = routing->target_size_max};
     memcpy(destination.topic_id, target->id, sizeof(destination.topic_id));
     enum error error = move_add(routing->move, &destination, &record, now_ms);
     routing->move->delivered += !error;
@@ -363,25 +366,25 @@ static struct move *find_unused_move(struct delay *delay)
 }
 
 // Returns the internal topic, or NULL if it is missing or is not ours.
-static const struct topic *find_levels(const struct spool *spool)
+static const struct topic *find_levels(const struct store *store)
 {
-    return spool_partition(spool, levels_name, DELAY_LEVELS - 1)
-               ? spool_find_topic(spool, levels_name)
+    return partitions_find(store->partitions, levels_name, DELAY_LEVELS - 1)
+               ? partitions_find_topic(store->partitions, levels_name)
                : NULL;
 }
 
 static void take(struct delay *delay, struct lane *lane, const char *target,
-                 const struct spool_read *read, uint64_t now_ms)
+                 const struct store_read *read, uint64_t now_ms)
 {
     struct routing routing = {.delay = delay, .move = find_unused_move(delay), .now_ms = now_ms};
-    const struct topic *levels = find_levels(delay->spool);
+    const struct topic *levels = find_levels(delay->store);
     uint64_t offset = lane->position->offset;
     if (!routing.move || !levels)
         return lane_release(lane, offset, now_ms + (levels ? BUSY_RETRY_MS : DELAY_TICK_MS),
                             now_ms);
-    const struct spool_topic view = spool_topic_view(levels);
+    const struct store_topic view = topic_view(levels);
     memcpy(routing.level.topic_id, view.id, sizeof(view.id));
-    routing.level.batch_size_max = batch_size_max(delay->spool, &view);
+    routing.level.batch_size_max = batch_size_max(delay->store, &view);
     *routing.move = (struct move){.lane = lane, .offset = offset};
     unpack_begin(&delay->unpacker, read->pieces, read->count, offset);
     route_all(&routing, target);
@@ -392,14 +395,14 @@ static void take(struct delay *delay, struct lane *lane, const char *target,
     lane->read_size = size > READ_SIZE_MAX ? READ_SIZE_MAX : (uint32_t)size;
 }
 
-static void take_new(struct lane *lane, const struct spool_read *read, uint64_t now_ms)
+static void take_new(struct lane *lane, const struct store_read *read, uint64_t now_ms)
 {
     struct delay *delay = delay_of(lane->consumer, intake);
-    const char *target = delay_find_target(delay->config, spool_topic_view(lane->topic).name);
+    const char *target = delay_find_target(delay->config, topic_view(lane->topic).name);
     take(delay, lane, target ? target : ((struct delay_lane *)lane)->last_target, read, now_ms);
 }
 
-static void take_waiting(struct lane *lane, const struct spool_read *read, uint64_t now_ms)
+static void take_waiting(struct lane *lane, const struct store_read *read, uint64_t now_ms)
 {
     take(delay_of(lane->consumer, levels), lane, NULL, read, now_ms);
 }
@@ -435,7 +438,7 @@ static uint64_t append_moves(struct delay *delay, uint64_t now_ms)
     for (struct move *move = delay->moves; move < delay->moves + DELAY_MOVES; move++) {
         if (!move->lane)
             continue;
-        enum error error = now_ms >= move->retry_ms ? move_append(move, delay->spool) : ERROR_NONE;
+        enum error error = now_ms >= move->retry_ms ? move_append(move, delay->store) : ERROR_NONE;
         if (error)
             move->retry_ms = now_ms + (error == ERROR_FULL ? BUSY_RETRY_MS : FAILED_RETRY_MS);
         if (error == ERROR_NO_SPACE)
@@ -452,7 +455,7 @@ static uint64_t append_moves(struct delay *delay, uint64_t now_ms)
     return next_ms;
 }
 
-static void level_trimmed(struct spool_waiter *waiter, enum error error)
+static void level_trimmed(struct store_waiter *waiter, enum error error)
 {
     delay_of(waiter, trim_waiter)->trimming = false;
 }
@@ -464,15 +467,15 @@ static void trim_levels(struct delay *delay)
     uint64_t best_count = 0;
     for (struct lane *lane = delay->levels.lanes; lane && !delay->trimming; lane = lane->next) {
         uint64_t stored = lane->position->stored;
-        uint64_t first = lane_partition(lane) ? spool_offsets(lane->partition).first : stored;
+        uint64_t first = lane_partition(lane) ? partition_offsets(lane->partition).first : stored;
         if (stored > first + best_count) {
             best = lane;
             best_count = stored - first;
         }
     }
     if (best)
-        delay->trimming = !spool_forget_before(delay->spool, best->partition,
-                                               best->position->stored, &delay->trim_waiter);
+        delay->trimming = !partition_forget_before(delay->store->partitions, best->partition,
+                                                   best->position->stored, &delay->trim_waiter);
 }
 
 uint64_t delay_turn(struct delay *delay, uint64_t now_ms)
@@ -493,14 +496,15 @@ static void warn_of_former_topics(const struct delay *delay)
     static struct log_limit limit = LOG_LIMIT(20, 60ull * NANOSECONDS_PER_SECOND);
     const struct position *position = delay->intake.positions->all;
     for (; position; position = position->next) {
-        const struct topic *topic = spool_find_topic_id(delay->spool, position->key.topic_id);
+        const struct topic *topic =
+            partitions_find_topic_id(delay->store->partitions, position->key.topic_id);
         if (!topic || position->used || strcmp(position->key.owner, delay->intake.name) != 0)
             continue;
-        struct span name = spool_topic_view(topic).name;
+        struct span name = topic_view(topic).name;
         const struct partition *partition =
-            spool_partition(delay->spool, name, position->key.partition);
-        struct spool_offsets offsets =
-            partition ? spool_offsets(partition) : (struct spool_offsets){0};
+            partitions_find(delay->store->partitions, name, position->key.partition);
+        struct store_offsets offsets =
+            partition ? partition_offsets(partition) : (struct store_offsets){0};
         if (offsets.next <= position->offset || offsets.next == offsets.first)
             continue;
         char text[CONFIG_TOPIC_NAME_MAX + 1];
@@ -518,7 +522,7 @@ void delay_refresh(struct delay *delay, uint64_t now_ms)
         warn_of_former_topics(delay);
     delay->checked_former = true;
     ensure_topic(delay, levels_name, DELAY_LEVELS, now_ms);
-    if (spool_find_topic(delay->spool, levels_name) && !find_levels(delay->spool))
+    if (partitions_find_topic(delay->store->partitions, levels_name) && !find_levels(delay->store))
         report(delay, now_ms + ERROR_SHOWN_MS, "an ordinary topic has the reserved name %s",
                BROKER_DELAY_TOPIC);
     for (uint32_t i = 0; i < delay->config->delay_topic_count; i++) {
@@ -547,12 +551,12 @@ void delay_configure(struct delay *delay, const struct config_log *config)
         struct delay_lane *own = (struct delay_lane *)lane;
         if (!lane_partition(lane))
             continue;
-        struct span name = spool_topic_view(lane->topic).name;
+        struct span name = topic_view(lane->topic).name;
         const char *target = delay_find_target(delay->config, name);
         if (delay_find_target(config, name))
             lane->end_offset = UINT64_MAX;
         else if (target) {
-            lane->end_offset = spool_offsets(lane->partition).appended;
+            lane->end_offset = partition_offsets(lane->partition).appended;
             snprintf(own->last_target, sizeof(own->last_target), "%s", target);
         }
     }
@@ -568,7 +572,7 @@ void delay_follow_clock_back(struct delay *delay, uint64_t step_ms)
         return;
     for (struct lane *lane = delay->levels.lanes; lane; lane = lane->next)
         if (lane_partition(lane))
-            ((struct delay_lane *)lane)->step_offset = spool_offsets(lane->partition).appended;
+            ((struct delay_lane *)lane)->step_offset = partition_offsets(lane->partition).appended;
 }
 
 static bool selects_new(const struct consumer *consumer, struct span topic)
@@ -578,7 +582,7 @@ static bool selects_new(const struct consumer *consumer, struct span topic)
 
 static bool selects_waiting(const struct consumer *consumer, struct span topic)
 {
-    return span_equal(topic, levels_name) && find_levels(delay_of(consumer, levels)->spool);
+    return span_equal(topic, levels_name) && find_levels(delay_of(consumer, levels)->store);
 }
 
 // Each consumer may use half of the moves, so that neither starves the other.
@@ -601,9 +605,9 @@ static bool has_capacity_waiting(const struct consumer *consumer)
     return has_capacity(delay_of(consumer, levels), consumer);
 }
 
-bool delay_is_needed(const struct spool *spool, const struct config_log *config)
+bool delay_is_needed(const struct store *store, const struct config_log *config)
 {
-    return config->delay_topic_count > 0 || find_levels(spool);
+    return config->delay_topic_count > 0 || find_levels(store);
 }
 
 void delay_init(struct delay *delay, struct positions *positions)
@@ -619,7 +623,7 @@ void delay_init(struct delay *delay, struct positions *positions)
                                                .has_capacity = has_capacity_waiting,
                                                .take = take_waiting};
     *delay = (struct delay){
-        .spool = positions->spool, .waiter.done = topic_created, .trim_waiter.done = level_trimmed};
+        .store = positions->store, .waiter.done = topic_created, .trim_waiter.done = level_trimmed};
     // No forwarder can have a name with a space.
     consumer_init(&delay->intake, &intake, positions, "delay topics", &delay->counts);
     consumer_init(&delay->levels, &levels, positions, "delay levels", &delay->counts);

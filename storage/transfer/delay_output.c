@@ -9,14 +9,14 @@
 #define OUTPUT_SIZE_MAX (512u << 10) // unless one record is larger
 
 struct output {
-    struct spool_append append; // first
+    struct store_append append; // first
     struct move *move;
     struct destination destination;
     struct batch_builder builder; // owns its memory, until it is appended
     struct output *next, *previous;
 };
 
-static void appended(struct spool_append *append, enum error error)
+static void appended(struct store_append *append, enum error error)
 {
     struct move *move = ((struct output *)append)->move;
     move->in_flight--;
@@ -82,23 +82,23 @@ enum error move_add(struct move *move, const struct destination *destination,
     return ERROR_NONE;
 }
 
-static enum error append(struct output *output, struct spool *spool)
+static enum error append(struct output *output, struct store *store)
 {
     struct span bytes;
     struct batch batch;
-    if (!spool_find_topic_id(spool, output->destination.topic_id))
+    if (!partitions_find_topic_id(store->partitions, output->destination.topic_id))
         return ERROR_NOT_FOUND;
     CHECK(!batch_builder_finish(&output->builder, COMPRESSION_NONE, NULL, NULL, &bytes));
     struct cursor cursor = cursor_of(bytes);
     CHECK(batch_read(&cursor, &batch) == BATCH_OK);
-    return spool_append(spool, output->destination.partition, &batch, &output->append);
+    return store_append(store, output->destination.partition, &batch, &output->append);
 }
 
-enum error move_append(struct move *move, struct spool *spool)
+enum error move_append(struct move *move, struct store *store)
 {
     struct output *output;
     while ((output = move->unsent) && !move->error) {
-        enum error error = append(output, spool);
+        enum error error = append(output, store);
         if (error == ERROR_FULL || error == ERROR_NO_SPACE)
             return error;
         move->error = error;

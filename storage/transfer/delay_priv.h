@@ -38,7 +38,7 @@ enum error move_add(struct move *move, const struct destination *destination,
                     const struct record *record, uint64_t now_ms);
 
 // Appends the unsent batches in order. With ERROR_FULL and ERROR_NO_SPACE, some remain unsent.
-enum error move_append(struct move *move, struct spool *spool);
+enum error move_append(struct move *move, struct store *store);
 
 // Frees the batches, none of which may be in flight, and makes the move unused.
 void move_reset(struct move *move);
@@ -54,7 +54,7 @@ enum query_state {
 };
 
 struct query_run {
-    struct spool_read read; // first
+    struct store_read read; // first
     enum query_state state;
     struct delay_query query; // borrows `text`
     uint8_t *text;            // owned
@@ -94,14 +94,14 @@ struct delay_lane {
 struct delay {
     struct consumer intake; // reads the delay topics
     struct consumer levels; // reads the internal topic
-    struct spool *spool;
+    struct store *store;
     const struct config_log *config; // of the plan
     struct move moves[DELAY_MOVES];
     struct unpacker unpacker;
     struct query_run query;
-    struct spool_waiter waiter; // for a new topic
+    struct store_waiter waiter; // for a new topic
     bool waiting;
-    struct spool_waiter trim_waiter;
+    struct store_waiter trim_waiter;
     bool trimming;
     bool checked_former; // the start has looked for former delay topics
     struct transfer_counts counts;
@@ -110,7 +110,7 @@ struct delay {
 };
 
 // Returns true if the log has delay topics, or may have pending records from earlier ones.
-bool delay_is_needed(const struct spool *spool, const struct config_log *config);
+bool delay_is_needed(const struct store *store, const struct config_log *config);
 
 void delay_init(struct delay *delay, struct positions *positions);
 void delay_fini(struct delay *delay);
@@ -133,4 +133,4 @@ void delay_refresh(struct delay *delay, uint64_t now_ms);
 const char *delay_find_target(const struct config_log *config, struct span topic);
 struct transfer_delay_space delay_space(const struct delay *delay);
 const char *delay_check_space(const struct delay *delay);
-const char *delay_check(const struct spool *spool, const char *target, const struct record *record);
+const char *delay_check(const struct store *store, const char *target, const struct record *record);

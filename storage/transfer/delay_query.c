@@ -38,7 +38,7 @@ static void finish(struct query_run *run, enum error error)
 static void mark_ends(struct consumer *consumer, bool drops)
 {
     for (struct lane *lane = consumer->lanes; lane; lane = lane->next) {
-        uint64_t end = drops && lane_partition(lane) ? spool_offsets(lane->partition).next : 0;
+        uint64_t end = drops && lane_partition(lane) ? partition_offsets(lane->partition).next : 0;
         ((struct delay_lane *)lane)->drop_offset = MIN(end, lane->end_offset);
     }
 }
@@ -48,10 +48,9 @@ static void unmark_other_targets(struct delay *delay)
 {
     struct span wanted = delay->query.query.target;
     for (struct lane *lane = delay->intake.lanes; lane && wanted.data; lane = lane->next) {
-        const char *target =
-            lane_partition(lane)
-                ? delay_find_target(delay->config, spool_topic_view(lane->topic).name)
-                : NULL;
+        const char *target = lane_partition(lane)
+                                 ? delay_find_target(delay->config, topic_view(lane->topic).name)
+                                 : NULL;
         if (target && !span_equal(wanted, span_of_string(target)))
             ((struct delay_lane *)lane)->drop_offset = 0;
     }
@@ -137,7 +136,7 @@ static void list_record(struct query_run *run, const struct record *record)
         keep_earliest(run);
 }
 
-static void read_done(struct spool_read *read, enum error error)
+static void read_done(struct store_read *read, enum error error)
 {
     struct query_run *run = (struct query_run *)read;
     run->read_ended = true;
@@ -159,7 +158,7 @@ static void enter_level(struct delay *delay, uint32_t level)
     run->level = level;
     const struct lane *lane = find_lane(delay);
     run->offset = lane ? lane->position->offset : 0;
-    run->end_offset = lane ? spool_offsets(lane->partition).next : 0;
+    run->end_offset = lane ? partition_offsets(lane->partition).next : 0;
 }
 
 static void begin_read(struct delay *delay)
@@ -172,7 +171,8 @@ static void begin_read(struct delay *delay)
         enum error error;
         run->reading = true;
         run->read_ended = false;
-        if (spool_read(delay->spool, lane->partition, run->offset, READ_SIZE, &run->read, &error))
+        if (partition_read(delay->store->partitions, lane->partition, run->offset, READ_SIZE,
+                           &run->read, &error))
             read_done(&run->read, error);
     } else if (run->level > 0) {
         enter_level(delay, run->level - 1);
@@ -204,7 +204,7 @@ static uint64_t continue_listing(struct delay *delay, uint64_t now_ms)
     if (!run->reading || !run->read_ended)
         return UINT64_MAX;
     enum error error = run->read_error ? run->read_error : list_read(run, &delay->unpacker);
-    spool_read_end(&run->read);
+    partition_read_end(&run->read);
     run->reading = false;
     if (error == ERROR_FULL || error == ERROR_NOT_FOUND) // the level may have been trimmed
         return now_ms + BUSY_RETRY_MS;
@@ -288,7 +288,7 @@ const struct delay_result *delay_query_poll(struct delay *delay, uint64_t id, ui
 void delay_query_fini(struct query_run *run)
 {
     if (run->reading && run->read_ended)
-        spool_read_end(&run->read);
+        partition_read_end(&run->read);
     free(run->text);
     free(run->result.entries);
 }

@@ -94,7 +94,7 @@ static void submit_check(struct forwarder *forwarder, uint64_t now_ms)
 {
     if (forwarder->sender && !forwarder->stopping)
         targets_submit(&forwarder->targets, sender_admin(forwarder->sender),
-                       forwarder->consumer.positions->spool, forwarder->config, now_ms);
+                       forwarder->consumer.positions->store, forwarder->config, now_ms);
 }
 
 // Returns true if the lane's records have to wait for their topic in the target.
@@ -131,7 +131,7 @@ static enum producer_kind choose_producer(const struct forward_lane *own, uint64
     return own->error[0] || now_ms < own->suspect_until_ms ? PRODUCER_SUSPECT : PRODUCER_NORMAL;
 }
 
-static void take(struct lane *lane, const struct spool_read *read, uint64_t now_ms)
+static void take(struct lane *lane, const struct store_read *read, uint64_t now_ms)
 {
     struct forwarder *forwarder = (struct forwarder *)lane->consumer;
     struct forward_lane *own = (struct forward_lane *)lane;
@@ -156,7 +156,7 @@ static void take(struct lane *lane, const struct spool_read *read, uint64_t now_
                         .kind = choose_producer(own, now_ms),
                         .producer = own->producer,
                         .offset = lane->position->offset};
-    target_name(forwarder->config, spool_topic_view(lane->topic).name, job->topic);
+    target_name(forwarder->config, topic_view(lane->topic).name, job->topic);
     for (uint32_t i = 0; i < read->count; i++) {
         memcpy(job->batches + job->size, read->pieces[i].data, read->pieces[i].size);
         job->size += read->pieces[i].size;
@@ -297,7 +297,7 @@ static void find_error(const struct forwarder *forwarder, uint64_t now_ms, char 
         bool waits = own->waits_since_ms > 0 && lane_lag(lane) > 0;
         if (waits && now_ms > own->waits_since_ms + waited_ms)
             waited_ms = now_ms - own->waits_since_ms;
-        struct span name = spool_topic_view(lane->topic).name;
+        struct span name = topic_view(lane->topic).name;
         if (waits && own->target && own->target->error[0] && !error[0])
             snprintf(error, ERRBUF_SIZE, "topic %.*s is not ready in the target: %s",
                      (int)name.size, (const char *)name.data, own->target->error);
@@ -325,7 +325,7 @@ static void recall_deleted(struct forwarder *forwarder, uint64_t now_ms)
         if (!partition)
             consumer->stale = true;               // the next selection calls drop()
         else if (is_overdue && consumer->holds && // so it was DeleteRecords, and not retention
-                 spool_offsets(partition).first > lane->position->offset)
+                 partition_offsets(partition).first > lane->position->offset)
             stop_sender(forwarder);
     }
 }

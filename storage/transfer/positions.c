@@ -22,7 +22,7 @@
 
 static struct partition *find_partition(const struct positions *positions)
 {
-    return spool_partition(positions->spool, span_of_string(SPOOL_OFFSETS_TOPIC), 0);
+    return partitions_find(positions->store->partitions, span_of_string(STORE_OFFSETS_TOPIC), 0);
 }
 
 static int compare_keys(const void *a, const void *b)
@@ -66,8 +66,9 @@ void positions_prune(struct positions *positions)
 {
     struct position *position;
     for (struct position **link = &positions->all; (position = *link);) {
-        bool is_stale = !position->used && !position->dirty && !position->in_write &&
-                        !spool_find_topic_id(positions->spool, position->key.topic_id);
+        bool is_stale =
+            !position->used && !position->dirty && !position->in_write &&
+            !partitions_find_topic_id(positions->store->partitions, position->key.topic_id);
         if (is_stale && position->stored == 0) {
             *link = position->next;
             tdelete(position, &positions->tree, compare_keys);
@@ -116,7 +117,7 @@ static enum error load_batch(struct positions *positions, const struct batch *ba
     return ERROR_NONE;
 }
 
-static void load_ended(struct spool_read *read, enum error error)
+static void load_ended(struct store_read *read, enum error error)
 {
     struct positions *positions = positions_of(read, read);
     positions->reading = false;
@@ -131,7 +132,7 @@ static void load_ended(struct spool_read *read, enum error error)
         }
     }
     positions->load_error = error;
-    spool_read_end(read);
+    partition_read_end(read);
 }
 
 enum error positions_load(struct positions *positions)
@@ -140,12 +141,12 @@ enum error positions_load(struct positions *positions)
     positions->loaded |= !partition;
     while (!positions->loaded && !positions->reading && !positions->load_error) {
         enum error error;
-        uint64_t first = spool_offsets(partition).first;
+        uint64_t first = partition_offsets(partition).first;
         if (positions->load_offset < first)
             positions->load_offset = first;
         positions->reading = true;
-        if (spool_read(positions->spool, partition, positions->load_offset, LOAD_SIZE,
-                       &positions->read, &error))
+        if (partition_read(positions->store->partitions, partition, positions->load_offset,
+                           LOAD_SIZE, &positions->read, &error))
             load_ended(&positions->read, error);
     }
     enum error error = positions->load_error;
@@ -153,7 +154,7 @@ enum error positions_load(struct positions *positions)
     return error;
 }
 
-static void write_ended(struct spool_append *append, enum error error)
+static void write_ended(struct store_append *append, enum error error)
 {
     struct positions *positions = positions_of(append, append);
     struct position *position;
@@ -169,7 +170,7 @@ static void write_ended(struct spool_append *append, enum error error)
     }
 }
 
-static void topic_created(struct spool_waiter *waiter, enum error error)
+static void topic_created(struct store_waiter *waiter, enum error error)
 {
     positions_of(waiter, created)->busy = false;
 }
@@ -216,7 +217,7 @@ static enum error write_dirty(struct positions *positions, struct partition *par
     CHECK(!batch_builder_finish(&builder, COMPRESSION_NONE, NULL, NULL, &bytes));
     struct cursor cursor = cursor_of(bytes);
     CHECK(batch_read(&cursor, &batch) == BATCH_OK);
-    enum error error = spool_append(positions->spool, partition, &batch, &positions->append);
+    enum error error = store_append(positions->store, partition, &batch, &positions->append);
     if (error)
         write_ended(&positions->append, error);
     return error;
@@ -230,10 +231,10 @@ uint64_t positions_turn(struct positions *positions, uint64_t now_ms)
     if (now_ms < due_ms)
         return due_ms;
     struct partition *partition = find_partition(positions);
-    const struct spool_topic topic = broker_offsets_topic();
+    const struct store_topic topic = broker_offsets_topic();
     enum error error = partition
                            ? write_dirty(positions, partition, now_ms)
-                           : spool_create_topic(positions->spool, &topic, &positions->created);
+                           : store_create_topic(positions->store, &topic, &positions->created);
     positions->busy = !error;
     if (!error)
         return UINT64_MAX;
@@ -241,9 +242,9 @@ uint64_t positions_turn(struct positions *positions, uint64_t now_ms)
     return positions->retry_ms;
 }
 
-void positions_init(struct positions *positions, struct spool *spool)
+void positions_init(struct positions *positions, struct store *store)
 {
-    *positions = (struct positions){.spool = spool,
+    *positions = (struct positions){.store = store,
                                     .dirty_end = &positions->dirty,
                                     .append.done = write_ended,
                                     .created.done = topic_created,

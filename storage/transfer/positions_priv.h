@@ -3,7 +3,7 @@
 // group coordinator ignores them: they never expire, and no client can change them.
 #pragma once
 
-#include "storage/log/spool.h"
+#include "storage/log/store.h"
 
 #define POSITION_OWNER_SIZE 64
 
@@ -25,7 +25,7 @@ struct position {
 };
 
 struct positions {
-    struct spool *spool;
+    struct store *store;
     void *tree; // of tsearch()
     struct position *all;
     struct position *dirty, **dirty_end, *written;
@@ -33,16 +33,16 @@ struct positions {
     uint64_t retry_ms; // no write starts earlier
     uint64_t commits;  // writes that became durable
     bool busy;         // `append` or `created` is in flight
-    struct spool_append append;
-    struct spool_waiter created;
+    struct store_append append;
+    struct store_waiter created;
     // Loading:
     bool loaded, reading;
     enum error load_error;
     uint64_t load_offset;
-    struct spool_read read;
+    struct store_read read;
 };
 
-void positions_init(struct positions *positions, struct spool *spool);
+void positions_init(struct positions *positions, struct store *store);
 void positions_fini(struct positions *positions);
 
 // Continues to load the stored positions, until `loaded` is set. A failed read is reported once,

@@ -20,8 +20,8 @@ struct target_settings {
     int64_t values[TARGET_SETTINGS];
 };
 
-struct target_settings target_settings_of(const struct spool_topic *topic,
-                                          const struct spool_limits *limits);
+struct target_settings target_settings_of(const struct store_topic *topic,
+                                          const struct store_limits *limits);
 
 // Returns settings that lose nothing. They stand for those that a target does not report.
 struct target_settings target_settings_lossless(void);
@@ -103,7 +103,7 @@ void targets_recheck(struct targets *targets);
 void targets_reset(struct targets *targets);
 
 // Submits the most urgent check that is due, unless one is in flight.
-void targets_submit(struct targets *targets, struct target_admin *admin, const struct spool *spool,
+void targets_submit(struct targets *targets, struct target_admin *admin, const struct store *store,
                     const struct config_forwarder *config, uint64_t now_ms);
 
 // Takes the result of a check. Returns true if records that were waiting may now be sent.

@@ -21,8 +21,8 @@ static int64_t limit_of(uint64_t value)
     return value < TARGET_UNLIMITED ? (int64_t)value : TARGET_UNLIMITED;
 }
 
-struct target_settings target_settings_of(const struct spool_topic *topic,
-                                          const struct spool_limits *limits)
+struct target_settings target_settings_of(const struct store_topic *topic,
+                                          const struct store_limits *limits)
 {
     bool deletes = !topic->compacted || topic->expires;
     return (struct target_settings){{

@@ -76,13 +76,14 @@ static bool is_urgent(const struct target *target)
     return target->has_records && !target->is_ready;
 }
 
-static struct target *find_due(const struct targets *targets, const struct spool *spool,
+static struct target *find_due(const struct targets *targets, const struct store *store,
                                uint64_t now_ms)
 {
     struct target *best = NULL;
     for (struct target *target = targets->first; target; target = target->next) {
         bool is_due = now_ms >= target->due_ms || target->due_ms - now_ms > PAUSE_MAX_MS;
-        if ((!is_due && !is_urgent(target)) || !spool_find_topic_id(spool, target->topic_id))
+        if ((!is_due && !is_urgent(target)) ||
+            !partitions_find_topic_id(store->partitions, target->topic_id))
             continue;
         if (!best || (is_urgent(target) == is_urgent(best) ? target->due_ms < best->due_ms
                                                            : is_urgent(target)))
@@ -91,14 +92,15 @@ static struct target *find_due(const struct targets *targets, const struct spool
     return best;
 }
 
-void targets_submit(struct targets *targets, struct target_admin *admin, const struct spool *spool,
+void targets_submit(struct targets *targets, struct target_admin *admin, const struct store *store,
                     const struct config_forwarder *config, uint64_t now_ms)
 {
-    struct target *target = targets->is_checking ? NULL : find_due(targets, spool, now_ms);
+    struct target *target = targets->is_checking ? NULL : find_due(targets, store, now_ms);
     if (!target)
         return;
-    const struct spool_topic topic = spool_topic_view(spool_find_topic_id(spool, target->topic_id));
-    const struct spool_limits limits = spool_limits(spool);
+    const struct store_topic topic =
+        topic_view(partitions_find_topic_id(store->partitions, target->topic_id));
+    const struct store_limits limits = space_limits(store->cleaner);
     struct target_check check = {.source = target_settings_of(&topic, &limits),
                                  .creates = target->has_records,
                                  .must_raise = target->must_raise};

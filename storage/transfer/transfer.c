@@ -18,7 +18,7 @@ struct transfer_plan {
 };
 
 struct transfer {
-    struct spool *spool;
+    struct store *store;
     void (*wake)(void *context);
     void *context;
     struct transfer_plan *plan;
@@ -27,7 +27,7 @@ struct transfer {
     struct delay delay;
     bool has_delay;
     bool stale;        // the consumers do not match the plan
-    uint32_t created;  // spool_partitions_created() at the last selection
+    uint32_t created;  // partitions_created() at the last selection
     uint64_t commits;  // of positions, when the holds were last set
     bool holds_stale;  // lanes have changed since then
     uint64_t last_ms;  // of the last turn
@@ -150,12 +150,13 @@ static void for_each_consumer(struct transfer *transfer, void (*call)(struct con
 // Makes the lanes match the plan and the topics.
 static void select_lanes(struct transfer *transfer)
 {
-    bool stale = transfer->stale || transfer->created != spool_partitions_created(transfer->spool);
+    bool stale =
+        transfer->stale || transfer->created != partitions_created(transfer->store->partitions);
     for (struct forwarder *forwarder = transfer->forwarders; forwarder; forwarder = forwarder->next)
         stale |= forwarder->consumer.stale;
     if (!stale && !transfer->delay.intake.stale && !transfer->delay.levels.stale)
         return;
-    transfer->created = spool_partitions_created(transfer->spool);
+    transfer->created = partitions_created(transfer->store->partitions);
     transfer->stale = !add_forwarders(transfer);
     transfer->holds_stale = true;
     for_each_consumer(transfer, consumer_select);
@@ -242,11 +243,11 @@ void transfer_adopt(struct transfer *transfer, struct transfer_plan *plan)
     for (struct forwarder *forwarder = transfer->forwarders; forwarder; forwarder = forwarder->next)
         configure(transfer, forwarder);
     delay_configure(&transfer->delay, config_of(transfer));
-    transfer->has_delay |= delay_is_needed(transfer->spool, config_of(transfer));
+    transfer->has_delay |= delay_is_needed(transfer->store, config_of(transfer));
     transfer_plan_destroy(old);
 }
 
-enum error transfer_create(struct spool *spool, struct transfer_plan *plan,
+enum error transfer_create(struct store *store, struct transfer_plan *plan,
                            void (*wake)(void *context), void *context, struct transfer **transfer)
 {
     struct transfer *made = calloc(1, sizeof(*made));
@@ -254,8 +255,8 @@ enum error transfer_create(struct spool *spool, struct transfer_plan *plan,
         transfer_plan_destroy(plan);
         return ERROR_NO_MEMORY;
     }
-    *made = (struct transfer){.spool = spool, .wake = wake, .context = context};
-    positions_init(&made->positions, spool);
+    *made = (struct transfer){.store = store, .wake = wake, .context = context};
+    positions_init(&made->positions, store);
     delay_init(&made->delay, &made->positions);
     transfer_adopt(made, plan);
     while (transfer_is_active(made) && !made->positions.loaded) {
@@ -265,7 +266,7 @@ enum error transfer_create(struct spool *spool, struct transfer_plan *plan,
             return error;
         }
         while (made->positions.reading)
-            spool_wait(spool);
+            store_wait(store);
     }
     *transfer = made;
     return ERROR_NONE;
@@ -283,11 +284,11 @@ void transfer_stop(struct transfer *transfer, uint64_t now_ms)
         bool moving = delay_settle(&transfer->delay, now_ms);
         positions->due_ms = positions->retry_ms = 0;
         positions_turn(positions, now_ms);
-        if ((!moving && !positions->busy) || spool_has_failed(transfer->spool))
+        if ((!moving && !positions->busy) || journal_has_failed(transfer->store->journal))
             return;
-        spool_submit(transfer->spool);
+        store_submit(transfer->store);
         if (delay_settle(&transfer->delay, now_ms) || positions->busy)
-            spool_wait(transfer->spool);
+            store_wait(transfer->store);
     }
 }
 
@@ -334,7 +335,7 @@ void transfer_forwarder_partitions(const struct transfer *transfer, uint32_t ind
          lane = lane->next) {
         if (lane->dropped || !lane_partition(lane))
             continue;
-        const struct transfer_partition partition = {.topic = spool_topic_view(lane->topic).name,
+        const struct transfer_partition partition = {.topic = topic_view(lane->topic).name,
                                                      .index = lane->position->key.partition,
                                                      .offset = lane->position->offset,
                                                      .lag = lane_lag(lane),
@@ -392,5 +393,5 @@ const char *transfer_delay_check_space(const struct transfer *transfer)
 const char *transfer_delay_check(const struct transfer *transfer, const char *target,
                                  const struct record *record)
 {
-    return delay_check(transfer->spool, target, record);
+    return delay_check(transfer->store, target, record);
 }

@@ -7,7 +7,7 @@
 
 #include "base/config/model/model.h"
 #include "base/error.h"
-#include "storage/log/spool.h"
+#include "storage/log/store.h"
 #include "storage/transfer/delay_query.h"
 
 struct reader;
@@ -24,8 +24,8 @@ void transfer_plan_destroy(struct transfer_plan *plan); // NULL is allowed
 void transfer_review(const struct config *config, struct reader *reader);
 
 // Takes `plan` over, also on an error. Waits for the stored positions if the plan needs them.
-// Other threads call `wake` when transfer_turn() has work. Errors as spool_read().
-enum error transfer_create(struct spool *spool, struct transfer_plan *plan,
+// Other threads call `wake` when transfer_turn() has work. Errors as partition_read().
+enum error transfer_create(struct store *store, struct transfer_plan *plan,
                            void (*wake)(void *context), void *context, struct transfer **transfer);
 
 // Changes to another plan, and takes it over.
@@ -35,17 +35,17 @@ void transfer_adopt(struct transfer *transfer, struct transfer_plan *plan);
 bool transfer_is_active(const struct transfer *transfer);
 
 // Does the work that is due, and returns when to be called again, 100 ms from now at the latest.
-// While the transfer is active, call it in every event-loop iteration, before spool_submit().
+// While the transfer is active, call it in every event-loop iteration, before store_submit().
 uint64_t transfer_turn(struct transfer *transfer, uint64_t now_ms);
 
-// Updates the holds on all partitions. Call it before each spool_retain() and spool_compact().
+// Updates the holds on all partitions. Call it before each cleaner_retain() and cleaner_compact().
 // Returns false if the holds are not known yet: then neither may run.
 bool transfer_hold(struct transfer *transfer);
 
-// Waits briefly for the records in flight, and stores the positions. Call it before spool_stop().
+// Waits briefly for the records in flight, and stores the positions. Call it before store_stop().
 void transfer_stop(struct transfer *transfer, uint64_t now_ms);
 
-// Call it after device_close() and before spool_close(). NULL is allowed.
+// Call it after device_close() and before store_close(). NULL is allowed.
 void transfer_destroy(struct transfer *transfer);
 
 // The fields are in the order of their metrics.

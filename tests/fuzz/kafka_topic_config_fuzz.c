@@ -4,7 +4,7 @@
 #include "storage/kafka/topics/topic_config.h"
 #include "tests/fuzz/fuzz.h"
 
-static const struct spool_limits limits = {.batch_size_max = INT32_MAX, .segment_size = 1 << 21};
+static const struct store_limits limits = {.batch_size_max = INT32_MAX, .segment_size = 1 << 21};
 
 static void apply_line(struct topic_settings *settings, struct span line)
 {
@@ -22,9 +22,9 @@ static void apply_line(struct topic_settings *settings, struct span line)
 
 static void check_round_trip(const struct topic_settings *settings)
 {
-    struct spool_topic topic = {.partitions = 1};
+    struct store_topic topic = {.partitions = 1};
     struct topic_settings loaded;
-    uint8_t memory[SPOOL_SETTINGS_MAX];
+    uint8_t memory[STORE_SETTINGS_MAX];
     topic_settings_store(settings, &topic, memory);
     topic_settings_load(&loaded, &topic);
     CHECK(loaded.given == settings->given);
@@ -52,7 +52,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (topic_settings_check(&settings, &limits, errbuf))
         check_round_trip(&settings);
 
-    const struct spool_topic stored = {.settings = span_of(data, size)};
+    const struct store_topic stored = {.settings = span_of(data, size)};
     topic_settings_load(&settings, &stored);
     for (enum topic_key key = 0; key < TOPIC_KEYS; key++) {
         char text[TOPIC_VALUE_SIZE];

@@ -71,7 +71,7 @@ static void hear(struct client *client, enum kafka_api api, uint64_t about,
 static void settle(void)
 {
     do
-        spool_submit(switchboard.spool);
+        store_submit(switchboard.store);
     while (disk_step(disk));
     while (switchboard_send(&switchboard))
         ;
@@ -85,13 +85,13 @@ static void pass(uint64_t ms)
 
 static void start(void)
 {
-    const struct spool_options options = {
+    const struct store_options options = {
         .memory = 1u << 20, .journal_size = 512u << 10, .segment_size = 64u << 10};
     char why[ERRBUF_SIZE];
-    CHECK(!spool_open(&disk->device, &options, &switchboard.spool, why));
+    CHECK(!store_open(&disk->device, &options, &switchboard.store, why));
     timer_wheel_init(&timers, NANOSECONDS_PER_MILLISECOND, now_ns);
     const struct broker_options broker = {
-        .spool = switchboard.spool,
+        .store = switchboard.store,
         .timers = &timers,
         .now_ns = now_ns,
         .unix_ms = BEGIN_MS + (int64_t)(now_ns / NANOSECONDS_PER_MILLISECOND)};
@@ -104,11 +104,11 @@ static void stop(void)
     for (uint32_t i = 0; i < PRODUCERS; i++)
         client_vanish(&producers[i].client);
     settle();
-    spool_retain(switchboard.spool, 0);
+    cleaner_retain(switchboard.store->cleaner, 0);
     settle();
     CHECK(!switchboard.asks);
     broker_destroy(switchboard.broker);
-    spool_close(switchboard.spool);
+    store_close(switchboard.store);
     disk_restart(disk, true);
 }
 
@@ -163,14 +163,14 @@ static void ask(enum action action, struct producer *producer, uint8_t argument)
     }
 }
 
-static void stored(struct spool_append *append, enum error error)
+static void stored(struct store_append *append, enum error error)
 {
 }
 
 // Appends the next bytes of the input to the offsets topic, as the key and the value of a record.
 static void store(struct cursor *cursor, uint8_t key_size)
 {
-    static struct spool_append append = {.done = stored};
+    static struct store_append append = {.done = stored};
     uint8_t value_size = cursor_u8(cursor);
     const uint8_t *key = cursor_take(cursor, key_size), *value = cursor_take(cursor, value_size);
     if (!key || !value)
@@ -178,24 +178,25 @@ static void store(struct cursor *cursor, uint8_t key_size)
     struct batch batch = batch_new(0);
     batch = batch_header_at(
         make_batch(&batch, span_of(key, key_size), span_of(value, value_size)).data);
-    spool_append(switchboard.spool,
-                 spool_partition(switchboard.spool, span_of_string(SPOOL_OFFSETS_TOPIC), 0), &batch,
-                 &append);
+    store_append(
+        switchboard.store,
+        partitions_find(switchboard.store->partitions, span_of_string(STORE_OFFSETS_TOPIC), 0),
+        &batch, &append);
     settle();
 }
 
-static void created(struct spool_waiter *waiter, enum error error)
+static void created(struct store_waiter *waiter, enum error error)
 {
     CHECK(!error);
 }
 
 static void create_topics(void)
 {
-    const struct spool_topic topics[] = {broker_topic_defaults(topic, PARTITIONS),
+    const struct store_topic topics[] = {broker_topic_defaults(topic, PARTITIONS),
                                          broker_offsets_topic()};
     for (uint32_t i = 0; i < 2; i++) {
-        struct spool_waiter waiter = {.done = created};
-        CHECK(!spool_create_topic(switchboard.spool, &topics[i], &waiter));
+        struct store_waiter waiter = {.done = created};
+        CHECK(!store_create_topic(switchboard.store, &topics[i], &waiter));
         settle();
     }
 }
@@ -211,7 +212,7 @@ static void take_steps(struct cursor *cursor)
         else if (action == VANISH)
             client_vanish(&producer->client);
         else if (action == DISK && !disk_step(disk))
-            spool_submit(switchboard.spool);
+            store_submit(switchboard.store);
         else if (action == SETTLE)
             settle();
         else if (action == PASS)
@@ -244,7 +245,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     settle();
     CHECK(!switchboard.asks && broker_figures(switchboard.broker).open_transactions == 0);
     for (uint32_t i = 0; i < PARTITIONS; i++) {
-        struct spool_offsets offsets = spool_offsets(spool_partition(switchboard.spool, topic, i));
+        struct store_offsets offsets =
+            partition_offsets(partitions_find(switchboard.store->partitions, topic, i));
         CHECK(offsets.stable == offsets.appended);
     }
     stop();

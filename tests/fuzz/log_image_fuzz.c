@@ -9,7 +9,7 @@
 #include "base/check.h"
 #include "base/hash/crc32c.h"
 #include "storage/log/check.h"
-#include "storage/log/spool_priv.h"
+#include "storage/log/maintenance/cleaner.h"
 #include "storage/record/batch_builder.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/storage/disk.h"
@@ -24,20 +24,20 @@ static struct disk *disk;
 static uint8_t *image;                                      // as it was made
 static uint32_t used[DISK_SIZE / DEVICE_BLOCK], used_count; // blocks that hold something
 
-static void topic_ended(struct spool_waiter *waiter, enum error error)
+static void topic_ended(struct store_waiter *waiter, enum error error)
 {
     CHECK(!error);
 }
 
-static void appended(struct spool_append *append, enum error error)
+static void appended(struct store_append *append, enum error error)
 {
     CHECK(!error);
 }
 
-static void append(struct spool *spool, uint32_t partition, uint32_t size)
+static void append(struct store *store, uint32_t partition, uint32_t size)
 {
     static uint8_t memory[BATCH_HEADER_SIZE + LARGE_SIZE + 64], value[LARGE_SIZE];
-    static struct spool_append append;
+    static struct store_append append;
     struct batch header = batch_new(1000), batch;
     struct record record = {
         .timestamp_ms = 1000, .key = span_of("k", 1), .value = span_of(value, size)};
@@ -49,9 +49,9 @@ static void append(struct spool *spool, uint32_t partition, uint32_t size)
     struct cursor cursor = cursor_of(bytes);
     CHECK(batch_read_produced(&cursor, &batch) == BATCH_OK);
     append.done = appended;
-    CHECK(!spool_append(spool, spool_partition(spool, span_of("topic", 5), partition), &batch,
-                        &append));
-    spool_submit(spool);
+    CHECK(!store_append(store, partitions_find(store->partitions, span_of("topic", 5), partition),
+                        &batch, &append));
+    store_submit(store);
     while (disk_step(disk))
         ;
 }
@@ -59,24 +59,24 @@ static void append(struct spool *spool, uint32_t partition, uint32_t size)
 // Two partitions with several segments, of whose records the journal alone has some.
 static void make_image(void)
 {
-    const struct spool_options options = {
+    const struct store_options options = {
         .memory = 4u << 20, .journal_size = 512u << 10, .segment_size = SEGMENT_SIZE};
-    const struct spool_topic topic = {.name = span_of("topic", 5),
+    const struct store_topic topic = {.name = span_of("topic", 5),
                                       .partitions = 2,
                                       .retention_ms = UINT64_MAX,
                                       .retention_bytes = 3 * SEGMENT_SIZE};
-    struct spool_waiter waiter = {.done = topic_ended};
-    struct spool *spool;
+    struct store_waiter waiter = {.done = topic_ended};
+    struct store *store;
     char why[ERRBUF_SIZE];
     disk = disk_create(DISK_SIZE, 1);
-    CHECK(!spool_open(&disk->device, &options, &spool, why));
-    CHECK(!spool_create_topic(spool, &topic, &waiter));
+    CHECK(!store_open(&disk->device, &options, &store, why));
+    CHECK(!store_create_topic(store, &topic, &waiter));
     for (uint32_t i = 0; i < 80; i++) {
-        append(spool, i % 2, i % 9 == 0 ? LARGE_SIZE : VALUE_SIZE);
-        spool_retain(spool, 2000);
+        append(store, i % 2, i % 9 == 0 ? LARGE_SIZE : VALUE_SIZE);
+        cleaner_retain(store->cleaner, 2000);
     }
     disk_restart(disk, false);
-    spool_close(spool);
+    store_close(store);
     image = malloc(DISK_SIZE);
     CHECK(image);
     memcpy(image, disk->blocks, DISK_SIZE);

@@ -38,14 +38,14 @@ static const struct producer producers[PRODUCERS] = {
 };
 
 static const struct topic_known topics[WITNESS_TOPICS] = {
-    [TOPIC_SAFE] = {.name = "safe", .durability = SPOOL_POWER_CUT, .partitions = 4},
-    [TOPIC_QUICK] = {.name = "quick", .durability = SPOOL_PROCESS_CRASH, .partitions = 1},
-    [TOPIC_LOOSE] = {.name = "loose", .durability = SPOOL_NOTHING, .partitions = 1},
+    [TOPIC_SAFE] = {.name = "safe", .durability = STORE_POWER_CUT, .partitions = 4},
+    [TOPIC_QUICK] = {.name = "quick", .durability = STORE_PROCESS_CRASH, .partitions = 1},
+    [TOPIC_LOOSE] = {.name = "loose", .durability = STORE_NOTHING, .partitions = 1},
     [TOPIC_SHORT] = {.name = "short",
-                     .durability = SPOOL_POWER_CUT,
+                     .durability = STORE_POWER_CUT,
                      .partitions = 1,
                      .expires = true},
-    [TOPIC_BRIEF] = {.name = "brief", .durability = SPOOL_POWER_CUT, .partitions = 2},
+    [TOPIC_BRIEF] = {.name = "brief", .durability = STORE_POWER_CUT, .partitions = 2},
 };
 
 void cast_init(struct cast *cast, struct switchboard *switchboard, struct witness *witness)

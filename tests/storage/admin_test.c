@@ -22,10 +22,10 @@ static void assert_text(struct span span, const char *text)
 
 static bool exists(const struct broker_rig *rig, const char *name)
 {
-    return spool_find_topic(rig->log.spool, span_of_string(name));
+    return partitions_find_topic(rig->log.store->partitions, span_of_string(name));
 }
 
-static struct spool_topic view(const struct broker_rig *rig, const char *name)
+static struct store_topic view(const struct broker_rig *rig, const char *name)
 {
     return small_log_topic(&rig->log, name);
 }
@@ -92,7 +92,7 @@ static void a_dry_run_finds_every_error_that_creation_finds(void **state)
         {{span_of_string("a\xff"), 1, .replication_factor = 1},
          KAFKA_ERROR_INVALID_TOPIC_EXCEPTION,
          "'a?'"},
-        {{span_of_string(SPOOL_OFFSETS_TOPIC), 1, .replication_factor = 1},
+        {{span_of_string(STORE_OFFSETS_TOPIC), 1, .replication_factor = 1},
          KAFKA_ERROR_INVALID_TOPIC_EXCEPTION,
          "reserved"},
         {{n, 0, .replication_factor = 1}, KAFKA_ERROR_INVALID_PARTITIONS, "positive"},
@@ -219,7 +219,7 @@ static void accepted_settings_reach_the_log_and_survive_a_power_cut(void **state
         "follower.replication.throttled.replicas=;message.format.version=3.0-IV1";
     assert_int_equal(rig_create(*state, "n", 1, text)->error_code, KAFKA_ERROR_NONE);
     rig_restart(*state);
-    struct spool_topic topic = view(*state, "n");
+    struct store_topic topic = view(*state, "n");
     assert_true(topic.compacted && topic.expires);
     assert_true(topic.compaction_lag_min_ms == 7 && topic.compaction_lag_max_ms == 8);
     assert_true(topic.segment_ms == 9 && topic.batch_size_max == 1000 && topic.dirty_ppm == 10000);
@@ -441,7 +441,7 @@ static void cluster_and_coordinator_requests_name_what_is_missing(void **state)
 
 static void the_segment_size_of_streams_is_accepted_by_a_large_log(void **state)
 {
-    const struct spool_limits limits = {.segment_size = 64u << 20};
+    const struct store_limits limits = {.segment_size = 64u << 20};
     struct topic_settings settings;
     char why[ERRBUF_SIZE];
     topic_settings_init(&settings);
@@ -464,7 +464,7 @@ static void log_dirs_report_the_size_of_partitions(void **state)
     assert_text(dir->path, "/dev/log-disk");
     assert_int_equal(dir->topics.count, 2);
     assert_int_equal(dir->total_bytes - dir->usable_bytes,
-                     spool_limits(rig->log.spool).segment_size);
+                     space_limits(rig->log.store->cleaner).segment_size);
     const int32_t indices[] = {2, 3, -1, 0};
     const struct kafka_log_dir_request_topic topics[] = {{span_of_string("none"), {indices, 4}},
                                                          {span_of_string("n"), {indices, 4}}};
@@ -547,11 +547,11 @@ static void reset_settings(struct broker_rig *rig)
 static void inherited_retention_stays_and_is_not_the_topics_own(void **state)
 {
     struct broker_rig *rig = *state;
-    *spool_defaults(rig->log.spool) = (struct spool_defaults){3000, 5000};
+    *partitions_defaults(rig->log.store->partitions) = (struct store_defaults){3000, 5000};
     small_log_delete_topic(&rig->log, span_of_string("t"));
     rig_create(rig, "t", 1, "");
     rig_restart(rig);
-    *spool_defaults(rig->log.spool) = (struct spool_defaults){10, 20};
+    *partitions_defaults(rig->log.store->partitions) = (struct store_defaults){10, 20};
     assert_retention(rig, "3000", false);
     assert_false(adjust(rig, TOPIC_SET, "segment.ms=9"));
     assert_false(adjust(rig, TOPIC_DELETE, "retention.ms"));
@@ -568,7 +568,7 @@ static void a_correction_keeps_retention_of_unknown_origin(void **state)
 {
     struct broker_rig *rig = *state;
     assert_false(small_log_put_topic(&rig->log, "t", 1, small_log_forever));
-    spool_defaults(rig->log.spool)->retention_ms = 10;
+    partitions_defaults(rig->log.store->partitions)->retention_ms = 10;
     assert_retention(rig, "-1", true);
     reset_settings(rig);
     assert_retention(rig, "-1", false);
@@ -577,8 +577,8 @@ static void a_correction_keeps_retention_of_unknown_origin(void **state)
 static void an_older_topic_with_the_configured_retention_has_inherited_it(void **state)
 {
     struct broker_rig *rig = *state;
-    struct spool_topic older = small_log_forever;
-    older.retention_ms = spool_defaults(rig->log.spool)->retention_ms = 3000;
+    struct store_topic older = small_log_forever;
+    older.retention_ms = partitions_defaults(rig->log.store->partitions)->retention_ms = 3000;
     assert_false(small_log_put_topic(&rig->log, "t", 1, older));
     assert_retention(rig, "3000", false);
 }

@@ -15,7 +15,7 @@ void administrator_create(struct administrator *administrator, uint32_t number)
 {
     struct topic_known *known = topic_of(&administrator->actor, number);
     const struct kafka_config_value configs[] = {
-        {text("durability"), text(spool_durability_word(known->durability))},
+        {text("durability"), text(durability_word(known->durability))},
         {text("retention.ms"), text("-1")},
         {text("retention.bytes"), text(known->expires ? SHORT_BYTES : "-1")},
         {text("when.full"), text(known->expires ? "drop-oldest" : "refuse")},

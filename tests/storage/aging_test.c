@@ -1,6 +1,6 @@
 // A wrong wall clock deletes nothing early, and keeps nothing for ever.
 #include "base/os/clock.h"
-#include "storage/log/spool_priv.h"
+#include "storage/log/maintenance/cleaner.h"
 #include "tests/storage/broker_rig.h"
 #include "tests/test.h"
 
@@ -23,12 +23,12 @@ static void pass(int64_t duration_ms)
     wall_ms += duration_ms;
     monotonic_ms += duration_ms;
     for (uint32_t round = 0; round < 3; round++) {
-        spool_follow_clock(subject.spool, read_clock(), (uint64_t)monotonic_ms);
-        spool_retain(subject.spool, read_clock());
+        cleaner_follow_clock(subject.store->cleaner, read_clock(), (uint64_t)monotonic_ms);
+        cleaner_retain(subject.store->cleaner, read_clock());
         do
             small_log_settle(&subject);
-        while (spool_compact(subject.spool, read_clock(), SPOOL_COMPACT_STEP));
-        spool_seal(subject.spool);
+        while (cleaner_compact(subject.store->cleaner, read_clock(), STORE_COMPACT_STEP));
+        journal_seal(subject.store->journal);
         small_log_settle(&subject);
     }
 }
@@ -41,7 +41,7 @@ static void restart(int64_t jump_ms)
     pass(0);
 }
 
-static void open_log(const struct spool_topic *topic, int64_t error_ms)
+static void open_log(const struct store_topic *topic, int64_t error_ms)
 {
     small_log_open(&subject, 24U << 20, topic);
     subject.now_ms = read_clock;
@@ -60,13 +60,13 @@ static void produce(const char *key, const char *value, int64_t time_ms)
 
 static bool has_record(uint64_t offset)
 {
-    struct spool_read read;
-    const struct spool_offsets offsets = spool_offsets(small_log_partition(&subject));
+    struct store_read read;
+    const struct store_offsets offsets = partition_offsets(small_log_partition(&subject));
     if (offset < offsets.first)
         return false;
     small_log_read(&subject, offset, 1, &read);
     const bool is_there = read.count > 0 && load_be64(read.pieces[0].data) == offset;
-    spool_read_end(&read);
+    partition_read_end(&read);
     return is_there;
 }
 
@@ -100,7 +100,7 @@ static void records_stay_for_their_retention(void **state)
          {{YEAR, false}, {5000, false}, {4000, false}, {3000, false}, {6000, false}, {7000, false}},
          DAY},
     };
-    const struct spool_topic topic = {.retention_ms = LIMIT, .retention_bytes = UINT64_MAX};
+    const struct store_topic topic = {.retention_ms = LIMIT, .retention_bytes = UINT64_MAX};
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         open_log(&topic, cases[i].error_ms);
         produce("key", "value", TODAY + cases[i].producer_error_ms);
@@ -128,14 +128,14 @@ static void records_stay_for_their_retention(void **state)
 static void compact(void)
 {
     produce("other", "value", wall_ms);
-    partition_roll(subject.spool, small_log_partition(&subject));
+    partition_roll(subject.store->cleaner, small_log_partition(&subject));
     pass(0);
 }
 
 static void compaction_does_not_count_a_jump(void **state)
 {
     static const struct {
-        struct spool_topic topic;
+        struct store_topic topic;
         const char *first, *second; // values of one key; the first must stay for the limit
     } cases[] = {
         {{.tombstone_ms = LIMIT}, NULL, NULL},
@@ -143,7 +143,7 @@ static void compaction_does_not_count_a_jump(void **state)
         {{.compaction_lag_min_ms = LIMIT}, "old", "new"},
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
-        struct spool_topic topic = cases[i].topic;
+        struct store_topic topic = cases[i].topic;
         topic.compacted = true;
         topic.dirty_ppm = 1;
         topic.retention_bytes = UINT64_MAX;
@@ -188,14 +188,14 @@ static void a_jump_expires_no_offset_and_no_transactional_id(void **state)
     ASK(OFFSET_COMMIT, offset_commit, 5, span_of_string("g"), -1, .member_id = span_of_string(""),
         .topics = ONE(offset_commit_topic, span_of_string("t"),
                       ONE(offset_commit_partition, .committed_offset = 5)));
-    spool_follow_clock(rig->log.spool, RIG_NOW_MS, 0);
+    cleaner_follow_clock(rig->log.store->cleaner, RIG_NOW_MS, 0);
     rig->start_ms = RIG_NOW_MS + YEAR;
-    spool_follow_clock(rig->log.spool, RIG_NOW_MS + YEAR, 0);
-    spool_stop(rig->log.spool);
+    cleaner_follow_clock(rig->log.store->cleaner, RIG_NOW_MS + YEAR, 0);
+    store_stop(rig->log.store);
     rig_restart(rig);
     assert_int_equal(offset_after(rig, 6 * DAY), 5);
     assert_int_equal(producer_id(rig), id);
-    spool_follow_clock(rig->log.spool, RIG_NOW_MS + YEAR + 14 * DAY, 0);
+    cleaner_follow_clock(rig->log.store->cleaner, RIG_NOW_MS + YEAR + 14 * DAY, 0);
     assert_int_equal(offset_after(rig, 8 * DAY), -1);
     assert_int_not_equal(producer_id(rig), id);
 }

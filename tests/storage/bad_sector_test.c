@@ -1,5 +1,5 @@
 // A sector of a segment that cannot be read costs the records in it and nothing else.
-#include "storage/log/spool_priv.h"
+#include "storage/log/maintenance/cleaner.h"
 #include "tests/storage/small_log.h"
 #include "tests/test.h"
 
@@ -8,10 +8,10 @@
 #define RECORDS   10u
 
 // Small and large batches alternate, and the last one is large.
-static void open_log(struct small_log *log, enum spool_durability durability)
+static void open_log(struct small_log *log, enum store_durability durability)
 {
     static const uint8_t value[LARGE];
-    struct spool_topic topic = small_log_forever;
+    struct store_topic topic = small_log_forever;
     topic.durability = durability;
     small_log_open(log, DISK_SIZE, &topic);
     for (uint32_t i = 0; i < RECORDS; i++)
@@ -22,12 +22,12 @@ static uint32_t count_readable(struct small_log *log)
 {
     uint32_t count = 0;
     for (uint64_t offset = 0; offset < RECORDS; count++) {
-        struct spool_read read = {.count = 0};
+        struct store_read read = {.count = 0};
         small_log_read(log, offset, 1, &read);
         if (read.count == 0)
             break;
         offset = batch_next_offset_at(read.pieces[0].data);
-        spool_read_end(&read);
+        partition_read_end(&read);
     }
     return count;
 }
@@ -37,14 +37,14 @@ static void the_log_opens_whichever_block_fails(void **state)
     const uint32_t used_blocks = RECORDS / 2 * 6;
     for (uint32_t block = 0; block <= used_blocks; block++) {
         struct small_log log;
-        open_log(&log, block % 2 ? SPOOL_POWER_CUT : SPOOL_PROCESS_CRASH);
-        const struct superblock *layout = &log.spool->layout;
+        open_log(&log, block % 2 ? STORE_POWER_CUT : STORE_PROCESS_CRASH);
+        const struct superblock *layout = &log.store->journal->layout;
         log.disk->unreadable = block < used_blocks
                                    ? segment_offset(layout, 0) + (uint64_t)block * DEVICE_BLOCK
                                    : segment_index_offset(layout, 0);
         log.disk->unreadable_size = DISK_SECTOR;
         small_log_restart(&log, false);
-        assert_int_equal(spool_offsets(small_log_partition(&log)).next, RECORDS);
+        assert_int_equal(partition_offsets(small_log_partition(&log)).next, RECORDS);
         assert_int_equal(count_readable(&log), block < used_blocks ? RECORDS - 1 : RECORDS);
         log.disk->unreadable_size = 0; // nothing was overwritten
         assert_int_equal(count_readable(&log), RECORDS);
@@ -57,20 +57,20 @@ static void the_log_opens_if_the_journal_is_corrupt_too(void **state)
 {
     for (uint32_t block = 0; block < RECORDS / 2 * 6; block++) {
         struct small_log log;
-        open_log(&log, SPOOL_POWER_CUT);
-        const struct superblock *layout = &log.spool->layout;
+        open_log(&log, STORE_POWER_CUT);
+        const struct superblock *layout = &log.store->journal->layout;
         disk_rot(log.disk, journal_offset(layout) + (uint64_t)3 * DEVICE_BLOCK + 100);
         log.disk->unreadable = segment_offset(layout, 0) + (uint64_t)block * DEVICE_BLOCK;
         log.disk->unreadable_size = DISK_SECTOR;
         small_log_restart(&log, false);
-        assert_true(spool_figures(log.spool)->journal_rotten > 0);
-        assert_int_equal(spool_offsets(small_log_partition(&log)).next, RECORDS);
+        assert_true(store_figures(log.store)->journal_rotten > 0);
+        assert_int_equal(partition_offsets(small_log_partition(&log)).next, RECORDS);
         assert_in_range(count_readable(&log), RECORDS - 2, RECORDS);
         small_log_close(&log);
     }
 }
 
-static void read_failed(struct spool_read *read, enum error error)
+static void read_failed(struct store_read *read, enum error error)
 {
     assert_int_equal(error, ERROR_DEVICE);
 }
@@ -79,13 +79,14 @@ static void read_failed(struct spool_read *read, enum error error)
 static void many_bad_blocks_are_an_error(void **state)
 {
     struct small_log log;
-    struct spool_read read = {.done = read_failed};
+    struct store_read read = {.done = read_failed};
     enum error error;
-    open_log(&log, SPOOL_POWER_CUT);
+    open_log(&log, STORE_POWER_CUT);
     small_log_restart(&log, false);
-    log.disk->unreadable = segment_offset(&log.spool->layout, 0);
+    log.disk->unreadable = segment_offset(&log.store->journal->layout, 0);
     log.disk->unreadable_size = SMALL_LOG_SEGMENT;
-    assert_false(spool_read(log.spool, small_log_partition(&log), 0, 1u << 20, &read, &error));
+    assert_false(partition_read(log.store->partitions, small_log_partition(&log), 0, 1u << 20,
+                                &read, &error));
     small_log_settle(&log);
     assert_false(read.under_way);
     small_log_close(&log);

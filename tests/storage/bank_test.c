@@ -135,7 +135,7 @@ static bool recants(void)
 
 static bool is_full(void)
 {
-    const struct spool_space space = spool_space(run.switchboard.spool);
+    const struct store_space space = space_usage(run.switchboard.store->cleaner);
     return space.used_bytes == space.bytes;
 }
 
@@ -432,43 +432,43 @@ static void auditor_hear(struct client *client, enum kafka_api api, uint64_t par
         run.auditor.at_end |= 1u << partition;
 }
 
-static void created(struct spool_waiter *waiter, enum error error)
+static void created(struct store_waiter *waiter, enum error error)
 {
 }
 
-static void create_topics(struct spool *spool)
+static void create_topics(struct store *store)
 {
-    static struct spool_waiter waiters[5];
-    struct spool_topic topics[] = {broker_topic_defaults(span_of_string("orders"), TELLERS),
+    static struct store_waiter waiters[5];
+    struct store_topic topics[] = {broker_topic_defaults(span_of_string("orders"), TELLERS),
                                    broker_topic_defaults(topic_of(0), LEDGERS),
                                    broker_topic_defaults(topic_of(BALANCES), 1),
                                    broker_topic_defaults(span_of_string(COURIER_TOPIC), COURIERS),
                                    broker_topic_defaults(topic_of(PARTITIONS), BALLAST)};
-    topics[1].durability = (enum spool_durability)(run.seed % SPOOL_DURABILITIES);
+    topics[1].durability = (enum store_durability)(run.seed % STORE_DURABILITIES);
     topics[2].compacted = true;
     for (uint32_t i = 0; i < 5; i++) {
         waiters[i].done = created;
-        assert_int_equal(spool_create_topic(spool, &topics[i], &waiters[i]), ERROR_NONE);
+        assert_int_equal(store_create_topic(store, &topics[i], &waiters[i]), ERROR_NONE);
     }
     do
-        spool_submit(spool);
+        store_submit(store);
     while (disk_step(run.disk));
 }
 
 // The auditor starts again from the beginning.
 static void start(void)
 {
-    const struct spool_options options = {.memory = 4u << 20,
+    const struct store_options options = {.memory = 4u << 20,
                                           .journal_size = 512u << 10,
                                           .segment_size = 128u << 10,
                                           .now_ms = now_ms};
     char why[ERRBUF_SIZE] = "";
-    if (spool_open(&run.disk->device, &options, &run.switchboard.spool, why))
+    if (store_open(&run.disk->device, &options, &run.switchboard.store, why))
         fail_msg("SEED=%lu: %s", run.seed, why);
-    if (spool_topic_count(run.switchboard.spool) == 0)
-        create_topics(run.switchboard.spool);
+    if (partitions_topic_count(run.switchboard.store->partitions) == 0)
+        create_topics(run.switchboard.store);
     timer_wheel_init(&run.timers, NANOSECONDS_PER_MILLISECOND, run.now_ns);
-    const struct broker_options broker = {.spool = run.switchboard.spool,
+    const struct broker_options broker = {.store = run.switchboard.store,
                                           .timers = &run.timers,
                                           .now_ns = run.now_ns,
                                           .unix_ms = (int64_t)now_ms()};
@@ -480,7 +480,7 @@ static void start(void)
 
 static void stop(bool power_cut)
 {
-    struct spool *spool = run.switchboard.spool;
+    struct store *store = run.switchboard.store;
     run.disk->cut = power_cut;
     run.disk->stopped = !power_cut;
     for (uint32_t i = 0; i < TELLERS; i++)
@@ -493,16 +493,16 @@ static void stop(bool power_cut)
     // Retention can make room for a waiting producer, whose write then has to end too.
     for (int round = 0; round < 2; round++) {
         do
-            spool_submit(spool);
+            store_submit(store);
         while (disk_step(run.disk));
-        spool_retain(spool, now_ms());
+        cleaner_retain(store->cleaner, now_ms());
     }
     while (switchboard_send(&run.switchboard))
         ;
     EXPECT(!run.switchboard.asks);
-    run.compacted += spool_figures(spool)->compacted;
+    run.compacted += store_figures(store)->compacted;
     broker_destroy(run.switchboard.broker);
-    spool_close(spool);
+    store_close(store);
     disk_restart(run.disk, power_cut);
 }
 
@@ -512,14 +512,14 @@ static void run_broker(void)
     if (what < 5)
         disk_step(run.disk);
     else if (what < 8)
-        spool_submit(run.switchboard.spool);
+        store_submit(run.switchboard.store);
     else if (what < 9)
-        spool_compact(run.switchboard.spool, now_ms(), 1u << 18);
+        cleaner_compact(run.switchboard.store->cleaner, now_ms(), 1u << 18);
     else {
         run.now_ns += random_below(&run.random, 200) * NANOSECONDS_PER_MILLISECOND;
         timer_wheel_advance(&run.timers, run.now_ns, NULL);
-        spool_retain(run.switchboard.spool, now_ms());
-        spool_erase(run.switchboard.spool, now_ms());
+        cleaner_retain(run.switchboard.store->cleaner, now_ms());
+        cleaner_erase(run.switchboard.store->cleaner, now_ms());
     }
     switchboard_send(&run.switchboard);
 }

@@ -20,7 +20,7 @@ static void answered(struct broker_exchange *exchange)
 
 static void start_broker(struct broker_rig *rig)
 {
-    const struct broker_options options = {.spool = rig->log.spool,
+    const struct broker_options options = {.store = rig->log.store,
                                            .timers = &rig->timers,
                                            .path = span_of_string("/dev/log-disk"),
                                            .node = RIG_NODE,
@@ -35,7 +35,7 @@ static void start_broker(struct broker_rig *rig)
 int rig_setup(void **state)
 {
     static struct broker_rig rig;
-    const struct spool_topic topic = broker_topic_defaults(span_of_string("t"), 1);
+    const struct store_topic topic = broker_topic_defaults(span_of_string("t"), 1);
     small_log_open(&rig.log, DISK_SIZE, &topic);
     rig.principal = NULL;
     rig.start_ms = RIG_NOW_MS;

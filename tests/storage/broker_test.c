@@ -62,11 +62,11 @@ static void pass(struct run *run, uint64_t ms)
     if (run->now_ns - run->maintained_ns < NANOSECONDS_PER_SECOND)
         return;
     run->maintained_ns = run->now_ns;
-    spool_retain(run->switchboard.spool, unix_ms);
-    spool_compact(run->switchboard.spool, unix_ms, 1u << 20);
-    spool_erase(run->switchboard.spool, run->now_ns / NANOSECONDS_PER_MILLISECOND);
-    spool_scrub(run->switchboard.spool, unix_ms);
-    spool_seal(run->switchboard.spool);
+    cleaner_retain(run->switchboard.store->cleaner, unix_ms);
+    cleaner_compact(run->switchboard.store->cleaner, unix_ms, 1u << 20);
+    cleaner_erase(run->switchboard.store->cleaner, run->now_ns / NANOSECONDS_PER_MILLISECOND);
+    cleaner_scrub(run->switchboard.store->cleaner, unix_ms);
+    journal_seal(run->switchboard.store->journal);
 }
 
 static uint64_t now_ms(void)
@@ -94,17 +94,18 @@ static void stop(struct run *run, bool power_cut)
     run->disk->cut |= power_cut;
     run->disk->stopped = !run->disk->cut;
     cast_vanish(&run->cast);
-    spool_retain(run->switchboard.spool, unix_ms); // the requests that it wakes may need the disk
+    cleaner_retain(run->switchboard.store->cleaner,
+                   unix_ms); // the requests that it wakes may need the disk
     do
-        spool_submit(run->switchboard.spool);
+        store_submit(run->switchboard.store);
     while (disk_step(run->disk));
-    spool_retain(run->switchboard.spool, unix_ms);
+    cleaner_retain(run->switchboard.store->cleaner, unix_ms);
     while (switchboard_send(&run->switchboard))
         ;
     if (run->switchboard.asks)
         witness_accuse(&run->witness, "somebody is never answered");
     broker_destroy(run->switchboard.broker);
-    spool_close(run->switchboard.spool);
+    store_close(run->switchboard.store);
     crash(run);
 }
 
@@ -119,21 +120,21 @@ static void rot(struct run *run)
     }
 }
 
-static void nobody_cares(struct spool_waiter *waiter, enum error error)
+static void nobody_cares(struct store_waiter *waiter, enum error error)
 {
 }
 
 // The coordinator takes the topic as it is.
 static void await_nothing(struct run *run)
 {
-    static struct spool_waiter waiter = {.done = nobody_cares};
-    const struct spool_topic topic = {.name = text("__consumer_offsets"),
+    static struct store_waiter waiter = {.done = nobody_cares};
+    const struct store_topic topic = {.name = text("__consumer_offsets"),
                                       .partitions = 1,
-                                      .durability = SPOOL_NOTHING,
+                                      .durability = STORE_NOTHING,
                                       .retention_ms = UINT64_MAX,
                                       .retention_bytes = UINT64_MAX,
                                       .compacted = true};
-    spool_create_topic(run->switchboard.spool, &topic, &waiter);
+    store_create_topic(run->switchboard.store, &topic, &waiter);
 }
 
 // A disk that fails, or has no power, explains much.
@@ -144,13 +145,13 @@ static bool is_excused(const struct run *run)
 
 static bool open_log(struct run *run)
 {
-    const struct spool_options options = {.memory = run->memory,
+    const struct store_options options = {.memory = run->memory,
                                           .journal_size = JOURNAL_SIZE,
                                           .segment_size = SEGMENT_SIZE,
                                           .scrub_rate = 1u << 20,
                                           .now_ms = now_ms};
     char why[ERRBUF_SIZE] = "";
-    if (spool_open(&run->disk->device, &options, &run->switchboard.spool, why)) {
+    if (store_open(&run->disk->device, &options, &run->switchboard.store, why)) {
         if (!is_excused(run))
             witness_accuse(&run->witness, "the log cannot be opened: %s", why);
         return false;
@@ -159,7 +160,7 @@ static bool open_log(struct run *run)
     if (run->flaw == FLAW_NOT_AWAITED)
         await_nothing(run);
     timer_wheel_init(&run->timers, TICK_NS, run->now_ns);
-    const struct broker_options broker = {.spool = run->switchboard.spool,
+    const struct broker_options broker = {.store = run->switchboard.store,
                                           .timers = &run->timers,
                                           .host = text("here"),
                                           .cluster = text("test"),
@@ -170,7 +171,7 @@ static bool open_log(struct run *run)
         return true;
     if (!is_excused(run))
         witness_accuse(&run->witness, "the broker cannot be made");
-    spool_close(run->switchboard.spool);
+    store_close(run->switchboard.store);
     return false;
 }
 
@@ -180,7 +181,7 @@ static bool wait_for(struct run *run, const struct client *client)
     for (uint32_t i = 0; i < PATIENCE && !run->disk->cut; i++) {
         if (client->under_way == 0)
             return is_well(run);
-        spool_submit(run->switchboard.spool);
+        store_submit(run->switchboard.store);
         if (!disk_step(run->disk))
             pass(run, 10);
         switchboard_send(&run->switchboard);
@@ -271,7 +272,7 @@ static void step(struct run *run)
     } else if (what < 75)
         disk_step(run->disk);
     else if (what < 85)
-        spool_submit(run->switchboard.spool);
+        store_submit(run->switchboard.store);
     else if (what < 92)
         switchboard_send(&run->switchboard);
     else
@@ -341,7 +342,7 @@ static bool run_script(struct run *run, uint64_t cut_at)
         for (uint32_t i = 0; i < ACTORS; i++)
             run->cast.all[i]->act(run->cast.all[i]);
         do
-            spool_submit(run->switchboard.spool);
+            store_submit(run->switchboard.store);
         while (disk_step(run->disk));
         while (switchboard_send(&run->switchboard))
             ;

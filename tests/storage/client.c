@@ -164,7 +164,7 @@ static struct span receive(struct ask *ask, struct span bytes)
     ask->bytes = (uint8_t *)(uintptr_t)bytes.data;
     if (bytes.size < INTAKE_BATCH_MIN)
         return bytes;
-    ask->intake = intake_create(ask->switchboard->spool, (uint32_t)bytes.size, &spare_intake);
+    ask->intake = intake_create(ask->switchboard->store, (uint32_t)bytes.size, &spare_intake);
     for (size_t at = 0, size; at < bytes.size; at += size) {
         struct iovec place = intake_place(ask->intake);
         size = 1 + (bytes.size * 31 + at) % place.iov_len;

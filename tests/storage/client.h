@@ -12,7 +12,7 @@ struct ask;
 // All that goes on between a broker and its clients.
 struct switchboard {
     struct broker *broker;
-    struct spool *spool;   // borrowed, as all below
+    struct store *store;   // borrowed, as all below
     struct random *random; //
     const uint64_t *now_ns;
     struct ask *asks; // that are not done with

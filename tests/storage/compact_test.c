@@ -7,7 +7,7 @@
 
 #include "base/bytes/byteorder.h"
 #include "base/hash/crc32c.h"
-#include "storage/log/spool_priv.h"
+#include "storage/log/maintenance/cleaner.h"
 #include "storage/record/batch_builder.h"
 #include "tests/seeds.h"
 #include "tests/storage/small_log.h"
@@ -86,10 +86,10 @@ static void check_record(const struct history *history, const struct record *rec
 static void read_all(struct history *history, bool *there)
 {
     static uint8_t room[SMALL_LOG_BATCH];
-    struct spool_offsets offsets = spool_offsets(small_log_partition(&history->log));
+    struct store_offsets offsets = partition_offsets(small_log_partition(&history->log));
     assert_int_equal(offsets.next, history->count);
     for (uint64_t offset = offsets.first; offset < offsets.next;) {
-        struct spool_read read;
+        struct store_read read;
         small_log_read(&history->log, offset, 50000, &read);
         if (read.count == 0)
             break;
@@ -110,28 +110,29 @@ static void read_all(struct history *history, bool *there)
                 }
             }
         }
-        spool_read_end(&read);
+        partition_read_end(&read);
     }
 }
 
 static void forget_before(struct history *history, uint64_t offset)
 {
     struct small_log *log = &history->log;
-    struct spool_waiter waiter = {.done = small_log_changed};
-    assert_int_equal(spool_forget_before(log->spool, small_log_partition(log), offset, &waiter),
-                     ERROR_NONE);
+    struct store_waiter waiter = {.done = small_log_changed};
+    assert_int_equal(
+        partition_forget_before(log->store->partitions, small_log_partition(log), offset, &waiter),
+        ERROR_NONE);
     small_log_settle(log);
-    assert_int_equal(spool_offsets(small_log_partition(log)).first, offset);
+    assert_int_equal(partition_offsets(small_log_partition(log)).first, offset);
 }
 
 static uint32_t check_all(struct history *history)
 {
-    uint64_t first = spool_offsets(small_log_partition(&history->log)).first;
+    uint64_t first = partition_offsets(small_log_partition(&history->log)).first;
     bool *there = calloc(RECORDS, sizeof(*there));
     bool last_seen[KEYS] = {false}, last_gone[KEYS] = {false};
     uint32_t count = 0;
     read_all(history, there);
-    const struct spool_verification *found = small_log_verify(&history->log);
+    const struct store_verification *found = small_log_verify(&history->log);
     if (found->rot_count > 0)
         fail_msg("seed %lu: %lu to %lu are said to be lost", history->seed,
                  found->rots[0].first_offset, found->rots[0].next_offset);
@@ -161,9 +162,9 @@ static void compact_some(struct history *history)
     if (random_below(&history->random, 2) == 0)
         log->disk->left = random_below(&history->random, 120);
     for (uint32_t i = 0; i < 200 && !log->disk->cut; i++) {
-        spool_compact(log->spool, history->now_ms, 60000);
-        spool_erase(log->spool, history->erase_ms += 500);
-        spool_seal(log->spool);
+        cleaner_compact(log->store->cleaner, history->now_ms, 60000);
+        cleaner_erase(log->store->cleaner, history->erase_ms += 500);
+        journal_seal(log->store->journal);
         for (uint64_t steps = random_below(&history->random, 4); steps > 0; steps--)
             disk_step(log->disk);
     }
@@ -176,12 +177,12 @@ static void compact_some(struct history *history)
 static void compact_all(struct history *history)
 {
     for (uint32_t i = 0; i < 2000; i++) {
-        spool_compact(history->log.spool, history->now_ms, 60000);
+        cleaner_compact(history->log.store->cleaner, history->now_ms, 60000);
         small_log_settle(&history->log);
     }
 }
 
-static const struct spool_topic options = {.retention_ms = UINT64_MAX,
+static const struct store_topic options = {.retention_ms = UINT64_MAX,
                                            .retention_bytes = UINT64_MAX,
                                            .compacted = true,
                                            .tombstone_ms = TOMBSTONE_MS};
@@ -189,7 +190,7 @@ static const struct spool_topic options = {.retention_ms = UINT64_MAX,
 static void run_seed(struct history *history, uint64_t seed)
 {
     *history = (struct history){.seed = seed, .random = random_from_seed(seed), .now_ms = 1000000};
-    struct spool_topic topic = options;
+    struct store_topic topic = options;
     if (seed % 3 == 0)
         topic.compaction_lag_max_ms = 2000; // segments roll early, also to an empty one
     small_log_open(&history->log, DISK_SIZE, &topic);
@@ -199,11 +200,11 @@ static void run_seed(struct history *history, uint64_t seed)
         append_some(history, (uint32_t)random_below(&history->random, 150));
         if (topic.compaction_lag_max_ms > 0) {
             history->now_ms += 1000 * random_below(&history->random, 2);
-            spool_retain(history->log.spool, history->now_ms);
+            cleaner_retain(history->log.store->cleaner, history->now_ms);
         }
         compact_some(history);
         if (random_below(&history->random, 8) == 0) {
-            struct spool_offsets offsets = spool_offsets(small_log_partition(&history->log));
+            struct store_offsets offsets = partition_offsets(small_log_partition(&history->log));
             forget_before(history, offsets.first + random_below(&history->random,
                                                                 offsets.next - offsets.first + 1));
         }
@@ -232,12 +233,12 @@ static void what_begins_within_a_segment_is_compacted(void **state)
     *history = (struct history){.random = random_from_seed(1), .now_ms = 1000000};
     small_log_open(&history->log, DISK_SIZE, &options);
     const struct partition *partition = small_log_partition(&history->log);
-    const struct segment *segments = history->log.spool->directory.segments;
+    const struct segment *segments = history->log.store->partitions->directory.segments;
     while (partition->segment_count < 8)
         append_some(history, 10);
     forget_before(history, segments[partition_segment(partition, 2)].first_offset + 5);
     uint64_t first = partition->first_offset;
-    spool_retain(history->log.spool, history->now_ms);
+    cleaner_retain(history->log.store->cleaner, history->now_ms);
     small_log_settle(&history->log);
     assert_int_equal(partition->segment_count, 6);
     assert_int_equal(partition->first_offset, first);
@@ -247,7 +248,7 @@ static void what_begins_within_a_segment_is_compacted(void **state)
     forget_before(history, partition->next_offset);
     compact_all(history);
     small_log_restart(&history->log, true);
-    assert_int_equal(spool_offsets(small_log_partition(&history->log)).first, history->count);
+    assert_int_equal(partition_offsets(small_log_partition(&history->log)).first, history->count);
     small_log_close(&history->log);
     free(history);
 }
@@ -279,7 +280,7 @@ static void what_compaction_wrote_is_not_overwritten(void **state)
             for (uint32_t k = 0; k < 3; k++)
                 append_one(history, k, SMALL_LOG_SEGMENT / 3 - 2000);
             for (uint32_t k = 0; k < 10; k++) {
-                spool_compact(history->log.spool, history->now_ms, 300000);
+                cleaner_compact(history->log.store->cleaner, history->now_ms, 300000);
                 small_log_settle(&history->log);
             }
         }
@@ -305,7 +306,7 @@ static void append_broken(struct small_log *log)
 
 static uint32_t pages_in_use(const struct small_log *log)
 {
-    const struct arena *arena = &log->spool->arena;
+    const struct arena *arena = &log->store->partitions->arena;
     uint32_t pages = 0;
     for (uint32_t i = 0; i < arena->pages; i++)
         pages += arena->extents[i].uses > 0 ? arena->extents[i].pages : 0;
@@ -329,9 +330,9 @@ static void what_cannot_be_decompressed_keeps_no_memory(void **state)
 // However much memory the log has, and whatever a batch says of itself.
 static void records_are_decompressed_within_what_the_compressions_take(void **state)
 {
-    const struct spool spool = {.arena.pages = UINT32_MAX};
-    assert_true(largest_region(&spool) <= COMPRESSION_BYTES_MAX);
-    assert_true(largest_region(&spool) <= BATCH_BUILDER_SIZE_MAX);
+    const struct store store = {.arena.pages = UINT32_MAX};
+    assert_true(largest_region(&store->partitions) <= COMPRESSION_BYTES_MAX);
+    assert_true(largest_region(&store->partitions) <= BATCH_BUILDER_SIZE_MAX);
 }
 
 // All others wait meanwhile.
@@ -341,15 +342,15 @@ static void what_gets_large_when_it_is_decompressed_takes_several_calls(void **s
     const uint32_t budget = 2 * sizeof(zeros);
     struct small_log log;
     small_log_open(&log, DISK_SIZE, &options);
-    assert_false(spool_compact(log.spool, 1, budget));
+    assert_false(cleaner_compact(log.store->cleaner, 1, budget));
     while (small_log_partition(&log)->segment_count < 2) {
         struct record record = {.key = span_of("k", 1), .value = span_of(zeros, sizeof(zeros))};
         small_log_append(&log, &record, 1, COMPRESSION_ZSTD);
     }
-    for (uint64_t offset = 0; offset < 20; offset = log.spool->compaction.offset) {
-        assert_true(spool_compact(log.spool, 1, budget)); // and is asked again soon
+    for (uint64_t offset = 0; offset < 20; offset = log.store->cleaner->compaction.offset) {
+        assert_true(cleaner_compact(log.store->cleaner, 1, budget)); // and is asked again soon
         small_log_settle(&log);
-        assert_in_range(log.spool->compaction.offset, offset + 1, offset + 2);
+        assert_in_range(log.store->cleaner->compaction.offset, offset + 1, offset + 2);
     }
     small_log_close(&log);
 }
@@ -365,15 +366,15 @@ static void compaction_gets_over_a_gap(void **state)
         *history = (struct history){.now_ms = 1000000};
         small_log_open(log, DISK_SIZE, &options);
         for (uint32_t i = 0; i < 13; i++) {
-            const struct superblock *layout = &log->spool->layout;
-            uint64_t frame = log->spool->journal.position % layout->journal_size;
+            const struct superblock *layout = &log->store->journal->layout;
+            uint64_t frame = log->store->journal->position % layout->journal_size;
             append_one(history, i < 2 ? KEYS - 1 - i : i % keys, 80000);
             if (i == 2)
                 disk_rot(log->disk, journal_offset(layout) + frame + 100);
         }
         small_log_restart(log, true);
         compact_all(history);
-        assert_false(spool_compact(log->spool, history->now_ms, 60000));
+        assert_false(cleaner_compact(log->store->cleaner, history->now_ms, 60000));
         bool there[13] = {false};
         read_all(history, there);
         for (uint32_t i = 0; i < 13; i++)

@@ -12,7 +12,7 @@
 
 // Nobody waits for it.
 static enum error try_append(struct small_log *log, uint32_t value_size,
-                             struct spool_append *append)
+                             struct store_append *append)
 {
     static const uint8_t value[PLACED];
     const struct batch header = batch_new(1);
@@ -26,63 +26,63 @@ static enum error try_append(struct small_log *log, uint32_t value_size,
     return small_log_start_append(log, small_log_partition(log), bytes, append);
 }
 
-static void append(struct small_log *log, uint32_t value_size, struct spool_append *append)
+static void append(struct small_log *log, uint32_t value_size, struct store_append *append)
 {
     assert_int_equal(try_append(log, value_size, append), ERROR_NONE);
 }
 
 static void what_does_not_last_yet_is_not_read(void **state)
 {
-    const struct spool_topic careful = {.retention_ms = UINT64_MAX, .retention_bytes = UINT64_MAX};
+    const struct store_topic careful = {.retention_ms = UINT64_MAX, .retention_bytes = UINT64_MAX};
     struct small_log log;
-    struct spool_append appends[4];
+    struct store_append appends[4];
     small_log_open(&log, DISK_SIZE, &careful);
     append(&log, SMALL, &appends[0]);
     small_log_settle(&log);
     append(&log, SMALL, &appends[1]);
     append(&log, SMALL, &appends[2]);
-    struct spool_topic options = small_log_topic(&log, "t");
-    struct spool_waiter waiter = {.done = small_log_changed};
-    options.durability = SPOOL_NOTHING;
-    assert_int_equal(spool_change_topic(log.spool, &options, &waiter), ERROR_NONE);
+    struct store_topic options = small_log_topic(&log, "t");
+    struct store_waiter waiter = {.done = small_log_changed};
+    options.durability = STORE_NOTHING;
+    assert_int_equal(store_change_topic(log.store, &options, &waiter), ERROR_NONE);
     append(&log, LARGE, &appends[3]);
-    spool_submit(log.spool);
-    assert_int_equal(spool_offsets(small_log_partition(&log)).next, 4);
+    store_submit(log.store);
+    assert_int_equal(partition_offsets(small_log_partition(&log)).next, 4);
     for (uint64_t offset = 1; offset < 3; offset++) {
-        struct spool_read read;
+        struct store_read read;
         small_log_read(&log, offset, DEVICE_BLOCK, &read);
         assert_int_equal(read.count, 0);
-        spool_read_end(&read);
+        partition_read_end(&read);
     }
     small_log_settle(&log);
-    struct spool_read read;
+    struct store_read read;
     small_log_read(&log, 2, DEVICE_BLOCK, &read);
     assert_int_equal(read.count, 1);
-    spool_read_end(&read);
+    partition_read_end(&read);
     small_log_close(&log);
 }
 
 static void acknowledgements_continue_during_a_flush_up_to_a_limit(void **state)
 {
-    const struct spool_topic topic = {.durability = SPOOL_PROCESS_CRASH,
+    const struct store_topic topic = {.durability = STORE_PROCESS_CRASH,
                                       .retention_ms = UINT64_MAX,
                                       .retention_bytes = UINT64_MAX};
     struct small_log log;
-    struct spool_append appends[GROUP];
+    struct store_append appends[GROUP];
     small_log_open(&log, 4 * DISK_SIZE, &topic);
     uint64_t sent = 0;
-    while (spool_offsets(small_log_partition(&log)).next == sent) {
+    while (partition_offsets(small_log_partition(&log)).next == sent) {
         for (uint32_t i = 0; i < GROUP; i++)
             append(&log, PLACED, &appends[i]);
         sent += GROUP;
-        spool_submit(log.spool);
+        store_submit(log.store);
         while (disk_step_except_flushes(log.disk))
             ;
     }
     assert_true(sent * PLACED > 8 * JOURNAL && sent * PLACED <= 17 * JOURNAL);
     small_log_settle(&log);
     small_log_restart(&log, true);
-    assert_int_equal(spool_offsets(small_log_partition(&log)).next, sent);
+    assert_int_equal(partition_offsets(small_log_partition(&log)).next, sent);
     small_log_close(&log);
 }
 
@@ -96,19 +96,19 @@ static uint64_t now_ms(void)
 // Returns true if a record is acknowledged at this time although no flush ends.
 static bool is_acknowledged_at(struct small_log *log, uint64_t time_ms)
 {
-    static struct spool_append one;
-    uint64_t before = spool_offsets(small_log_partition(log)).next;
+    static struct store_append one;
+    uint64_t before = partition_offsets(small_log_partition(log)).next;
     clock_ms = time_ms;
     append(log, SMALL, &one);
-    spool_submit(log->spool);
+    store_submit(log->store);
     while (disk_step_except_flushes(log->disk))
         ;
-    return spool_offsets(small_log_partition(log)).next > before;
+    return partition_offsets(small_log_partition(log)).next > before;
 }
 
 static void a_power_cut_takes_at_most_one_interval(void **state)
 {
-    const struct spool_topic topic = {.durability = SPOOL_PROCESS_CRASH,
+    const struct store_topic topic = {.durability = STORE_PROCESS_CRASH,
                                       .retention_ms = UINT64_MAX,
                                       .retention_bytes = UINT64_MAX};
     struct small_log log;
@@ -116,14 +116,14 @@ static void a_power_cut_takes_at_most_one_interval(void **state)
     log.now_ms = now_ms;
     log.flush_ms = 1000;
     small_log_restart(&log, true);
-    assert_int_equal(spool_flush_due_ms(log.spool), UINT64_MAX);
+    assert_int_equal(journal_flush_due_ms(log.store->journal), UINT64_MAX);
     assert_true(is_acknowledged_at(&log, 5000));
     assert_true(is_acknowledged_at(&log, 5400));
-    assert_int_equal(spool_flush_due_ms(log.spool), 100);
+    assert_int_equal(journal_flush_due_ms(log.store->journal), 100);
     assert_true(is_acknowledged_at(&log, 5500)); // and the flush starts
     clock_ms = 5600;
     small_log_settle(&log);
-    assert_int_equal(spool_flush_due_ms(log.spool), 400); // for the third record
+    assert_int_equal(journal_flush_due_ms(log.store->journal), 400); // for the third record
     clock_ms = 6000;
     small_log_settle(&log);
     assert_int_equal(log.disk->cache_count, 0);
@@ -136,18 +136,18 @@ static void a_power_cut_takes_at_most_one_interval(void **state)
 static void a_batch_of_16_kb_is_written_once_and_with_its_frame(void **state)
 {
     struct small_log log;
-    struct spool_append one;
+    struct store_append one;
     small_log_open(&log, DISK_SIZE, &small_log_forever);
     for (uint32_t i = 0; i < 20; i++) {
         log.disk->device.commit = i % 2 ? DEVICE_FLUSHES : DEVICE_FORCES_UNIT_ACCESS;
         append(&log, 16000, &one);
-        spool_submit(log.spool);
+        store_submit(log.store);
         assert_true(log.disk->waiting_count >= 2);
         assert_int_equal(log.disk->waiting[log.disk->waiting_count - 1].size, DEVICE_BLOCK);
-        while (spool_offsets(small_log_partition(&log)).next == i)
+        while (partition_offsets(small_log_partition(&log)).next == i)
             assert_true(disk_step(log.disk));
         small_log_restart(&log, true);
-        assert_int_equal(spool_offsets(small_log_partition(&log)).next, i + 1);
+        assert_int_equal(partition_offsets(small_log_partition(&log)).next, i + 1);
     }
     small_log_close(&log);
 }
@@ -155,11 +155,11 @@ static void a_batch_of_16_kb_is_written_once_and_with_its_frame(void **state)
 // The end of a large batch can equal what the disk held before, so its CRC can miss a torn sector.
 static void stale_bytes_after_an_unflushed_batch_are_cleared(void **state)
 {
-    const struct spool_topic topic = {.durability = SPOOL_PROCESS_CRASH,
+    const struct store_topic topic = {.durability = STORE_PROCESS_CRASH,
                                       .retention_ms = UINT64_MAX,
                                       .retention_bytes = UINT64_MAX};
     struct small_log log;
-    struct spool_append one;
+    struct store_append one;
     small_log_open(&log, DISK_SIZE, &topic);
     append(&log, PLACED, &one);
     small_log_settle(&log);
@@ -169,7 +169,7 @@ static void stale_bytes_after_an_unflushed_batch_are_cleared(void **state)
     small_log_restart(&log, false);
     append(&log, PLACED, &one);
     small_log_settle(&log);
-    assert_int_equal(spool_offsets(small_log_partition(&log)).next, 2);
+    assert_int_equal(partition_offsets(small_log_partition(&log)).next, 2);
     assert_int_equal(small_log_verify(&log)->rot_count, 0);
     small_log_close(&log);
 }
@@ -177,11 +177,11 @@ static void stale_bytes_after_an_unflushed_batch_are_cleared(void **state)
 // The frame that takes its place can have the same batch, and be torn in another sector.
 static void a_torn_frame_does_not_come_back(void **state)
 {
-    const struct spool_topic topic = {.durability = SPOOL_PROCESS_CRASH,
+    const struct store_topic topic = {.durability = STORE_PROCESS_CRASH,
                                       .retention_ms = UINT64_MAX,
                                       .retention_bytes = UINT64_MAX};
     struct small_log log;
-    struct spool_append one;
+    struct store_append one;
     small_log_open(&log, DISK_SIZE, &topic);
     for (uint32_t i = 0; i < 2; i++) {
         append(&log, 2 * DISK_SECTOR, &one);
@@ -191,28 +191,28 @@ static void a_torn_frame_does_not_come_back(void **state)
     for (uint8_t is_torn = 2; is_torn-- > 0;) {
         log.disk->blocks[torn] = is_torn;
         small_log_restart(&log, false);
-        assert_int_equal(spool_offsets(small_log_partition(&log)).next, 1);
+        assert_int_equal(partition_offsets(small_log_partition(&log)).next, 1);
     }
     small_log_close(&log);
 }
 
 // Appends while no flush ends. Returns the error that stopped it.
-static enum error fill(struct small_log *log, struct spool_append appends[GROUP], bool retains)
+static enum error fill(struct small_log *log, struct store_append appends[GROUP], bool retains)
 {
     enum error error = ERROR_NONE;
     while (!error) {
         for (uint32_t i = 0; i < GROUP && !error; i++)
             error = try_append(log, PLACED, &appends[i]);
         if (retains)
-            spool_retain(log->spool, 1);
-        spool_submit(log->spool);
+            cleaner_retain(log->store->cleaner, 1);
+        store_submit(log->store);
         while (disk_step_except_flushes(log->disk))
             ;
     }
     return error;
 }
 
-static void append_when_there_is_room(struct small_log *log, struct spool_append *append)
+static void append_when_there_is_room(struct small_log *log, struct store_append *append)
 {
     while (try_append(log, PLACED, append) == ERROR_FULL)
         assert_true(disk_step(log->disk));
@@ -221,16 +221,16 @@ static void append_when_there_is_room(struct small_log *log, struct spool_append
 // Recovery must not take new data in a reused segment for a torn write of the old data.
 static void a_crash_just_after_a_segment_is_reused_loses_nothing(void **state)
 {
-    const struct spool_topic topic = {
-        .durability = SPOOL_PROCESS_CRASH, .retention_ms = UINT64_MAX, .retention_bytes = 1};
+    const struct store_topic topic = {
+        .durability = STORE_PROCESS_CRASH, .retention_ms = UINT64_MAX, .retention_bytes = 1};
     struct small_log log;
-    struct spool_append appends[GROUP];
+    struct store_append appends[GROUP];
     small_log_open(&log, DISK_SIZE / 2, &topic);
     assert_int_equal(fill(&log, appends, true), ERROR_FULL); // every free segment waits for a flush
-    uint64_t acknowledged = spool_offsets(small_log_partition(&log)).next;
+    uint64_t acknowledged = partition_offsets(small_log_partition(&log)).next;
     append_when_there_is_room(&log, &appends[0]);
     small_log_restart(&log, false);
-    assert_int_equal(spool_offsets(small_log_partition(&log)).next, acknowledged);
+    assert_int_equal(partition_offsets(small_log_partition(&log)).next, acknowledged);
     assert_int_equal(small_log_verify(&log)->rot_count, 0);
     small_log_close(&log);
 }
@@ -238,20 +238,20 @@ static void a_crash_just_after_a_segment_is_reused_loses_nothing(void **state)
 // The disk may keep the new data and lose the frame which says that the old data was flushed.
 static void a_power_cut_just_after_a_segment_is_reused_loses_nothing_flushed(void **state)
 {
-    const struct spool_topic topic = {
-        .durability = SPOOL_PROCESS_CRASH, .retention_ms = UINT64_MAX, .retention_bytes = 1};
+    const struct store_topic topic = {
+        .durability = STORE_PROCESS_CRASH, .retention_ms = UINT64_MAX, .retention_bytes = 1};
     for (uint64_t seed = 1; seed <= 16; seed++) {
         struct small_log log;
-        struct spool_append appends[GROUP];
+        struct store_append appends[GROUP];
         small_log_open(&log, DISK_SIZE / 2, &topic);
         log.disk->random = random_from_seed(seed);
         assert_int_equal(fill(&log, appends, false), ERROR_NO_SPACE);
-        uint64_t flushed = spool_offsets(small_log_partition(&log)).next; // with the release
-        spool_retain(log.spool, 1);
+        uint64_t flushed = partition_offsets(small_log_partition(&log)).next; // with the release
+        cleaner_retain(log.store->cleaner, 1);
         assert_int_equal(fill(&log, appends, false), ERROR_FULL);
         append_when_there_is_room(&log, &appends[0]);
         small_log_restart(&log, true);
-        assert_true(spool_offsets(small_log_partition(&log)).next >= flushed);
+        assert_true(partition_offsets(small_log_partition(&log)).next >= flushed);
         assert_int_equal(small_log_verify(&log)->rot_count, 0);
         small_log_close(&log);
     }

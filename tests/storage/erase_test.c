@@ -3,7 +3,7 @@
 //   SEEDS=500 tests erase   more seeds
 #include <string.h>
 
-#include "storage/log/spool_priv.h"
+#include "storage/log/maintenance/cleaner.h"
 #include "tests/seeds.h"
 #include "tests/storage/small_log.h"
 #include "tests/test.h"
@@ -20,7 +20,7 @@ struct stamp {
 
 static const char magic[8] = "personal";
 
-static const struct spool_topic table = {.retention_ms = UINT64_MAX,
+static const struct store_topic table = {.retention_ms = UINT64_MAX,
                                          .retention_bytes = UINT64_MAX,
                                          .compacted = true,
                                          .dirty_ppm = 1,
@@ -37,7 +37,7 @@ static uint32_t below(uint32_t bound)
     return (uint32_t)random_below(&run.random, bound);
 }
 
-static void open_log(uint64_t seed, const struct spool_topic *topic)
+static void open_log(uint64_t seed, const struct store_topic *topic)
 {
     run.random = random_from_seed(run.seed = seed);
     run.now_ms = 1;
@@ -61,16 +61,17 @@ static void close_segment(void)
 {
     struct partition *partition = small_log_partition(&run.log);
     small_log_settle(&run.log);
-    if (directory_newest(&run.log.spool->directory, partition)->used > 0)
-        partition_roll(run.log.spool, partition);
+    if (directory_newest(&run.log.store->partitions->directory, partition)->used > 0)
+        partition_roll(run.log.store->cleaner, partition);
     small_log_settle(&run.log);
 }
 
 static void compact_all(void)
 {
     close_segment();
-    for (uint32_t i = 0;
-         spool_compact(run.log.spool, 1, 100000) || spool_compact(run.log.spool, 1, 100000); i++) {
+    for (uint32_t i = 0; cleaner_compact(run.log.store->cleaner, 1, 100000) ||
+                         cleaner_compact(run.log.store->cleaner, 1, 100000);
+         i++) {
         assert_true(i < 1000);
         small_log_settle(&run.log);
     }
@@ -79,8 +80,8 @@ static void compact_all(void)
 static void erase_for(uint64_t ms, uint64_t step_ms)
 {
     for (uint64_t end_ms = run.now_ms + ms; run.now_ms < end_ms; small_log_settle(&run.log)) {
-        spool_erase(run.log.spool, run.now_ms += step_ms);
-        spool_seal(run.log.spool);
+        cleaner_erase(run.log.store->cleaner, run.now_ms += step_ms);
+        journal_seal(run.log.store->journal);
     }
 }
 
@@ -89,15 +90,15 @@ static uint32_t count_residue(void)
 {
     bool is_live[4096] = {false};
     for (uint64_t offset = small_log_partition(&run.log)->first_offset;;) {
-        struct spool_read read;
+        struct store_read read;
         small_log_read(&run.log, offset, 1, &read);
         if (read.count == 0)
             break;
         offset = batch_next_offset_at(read.pieces[0].data);
         is_live[offset - 1] = true;
-        spool_read_end(&read);
+        partition_read_end(&read);
     }
-    const uint8_t *at = run.log.disk->blocks + segment_offset(&run.log.spool->layout, 0);
+    const uint8_t *at = run.log.disk->blocks + segment_offset(&run.log.store->journal->layout, 0);
     const uint8_t *end = run.log.disk->blocks + DISK_SIZE - sizeof(struct stamp);
     uint32_t count = 0;
     for (; (at = memchr(at, magic[0], (size_t)(end - at))); at++) {
@@ -150,15 +151,15 @@ static void a_segment_that_is_being_read_waits(void **state)
     small_log_restart(&run.log, false);
     struct disk *disk = run.log.disk;
     uint32_t number = partition_segment(small_log_partition(&run.log), 0);
-    const uint8_t *first = disk->blocks + segment_offset(&run.log.spool->layout, number);
-    spool_verify(run.log.spool, span_of_string("t"));
-    spool_verification(run.log.spool);
+    const uint8_t *first = disk->blocks + segment_offset(&run.log.store->journal->layout, number);
+    cleaner_verify(run.log.store->cleaner, span_of_string("t"));
+    cleaner_verification(run.log.store->cleaner);
     assert_int_equal(disk->waiting_count, 1);
     const struct disk_operation read = disk->waiting[--disk->waiting_count];
     assert_ptr_equal(disk->blocks + read.offset, first);
     compact_all();
     erase_for(20000, 20);
-    assert_null(run.log.spool->directory.segments[number].partition);
+    assert_null(run.log.store->partitions->directory.segments[number].partition);
     assert_false(span_is_zero(span_of(first, DEVICE_BLOCK)));
     disk->waiting[disk->waiting_count++] = read;
     erase_for(5000, 20);
@@ -171,15 +172,16 @@ static void a_segment_waits_for_a_snapshot(void **state)
 {
     fill_and_delete();
     compact_all();
-    spool_seal(run.log.spool);
+    journal_seal(run.log.store->journal);
     small_log_settle(&run.log);
-    run.log.spool->eraser.snapshot_ms = run.now_ms + 10000;
-    uint64_t newest = run.log.spool->snapshots.newest;
+    run.log.store->cleaner->eraser.snapshot_ms = run.now_ms + 10000;
+    uint64_t newest = run.log.store->journal->snapshots.newest;
     uint32_t waiting = 0;
     erase_for(5000, 20);
-    const struct directory *directory = &run.log.spool->directory;
+    const struct directory *directory = &run.log.store->partitions->directory;
     for (uint32_t i = directory->free_first; i != SEGMENT_NONE; i = directory->segments[i].next) {
-        const uint8_t *first = run.log.disk->blocks + segment_offset(&run.log.spool->layout, i);
+        const uint8_t *first =
+            run.log.disk->blocks + segment_offset(&run.log.store->journal->layout, i);
         if (directory->segments[i].freed < newest)
             continue;
         assert_false(span_is_zero(span_of(first, DEVICE_BLOCK)));
@@ -216,9 +218,9 @@ static void simulate(uint64_t seed)
         close_segment();
         run.log.disk->left = below(2) ? below(100) : UINT64_MAX;
         for (uint32_t i = 0; i < 150 && !run.log.disk->cut; i++) {
-            spool_compact(run.log.spool, 1, 100000);
-            spool_erase(run.log.spool, run.now_ms += 200);
-            spool_seal(run.log.spool);
+            cleaner_compact(run.log.store->cleaner, 1, 100000);
+            cleaner_erase(run.log.store->cleaner, run.now_ms += 200);
+            journal_seal(run.log.store->journal);
             for (uint32_t steps = below(4); steps > 0; steps--)
                 disk_step(run.log.disk);
         }
@@ -247,13 +249,13 @@ static void compaction_clears_the_rest_of_a_segment_that_it_reuses(void **state)
     for (uint32_t key = 0; key < KEYS; key++)
         put(key, 0);
     small_log_restart(&run.log, false); // the first free segment has held values
-    const struct directory *directory = &run.log.spool->directory;
+    const struct directory *directory = &run.log.store->partitions->directory;
     put(KEYS, 100);
     compact_all();
     const struct partition *partition = small_log_partition(&run.log);
     const struct segment *merged = &directory->segments[partition_segment(partition, 0)];
-    const uint8_t *bytes = run.log.disk->blocks +
-                           segment_offset(&run.log.spool->layout, partition_segment(partition, 0));
+    const uint8_t *bytes = run.log.disk->blocks + segment_offset(&run.log.store->journal->layout,
+                                                                 partition_segment(partition, 0));
     assert_true(merged->merged && merged->used < VALUE_SIZE);
     assert_true(
         span_is_zero(span_of(bytes + merged->used, segment_room(directory) - merged->used)));

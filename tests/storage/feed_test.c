@@ -27,7 +27,7 @@ static int open_subject(void **state)
     static struct subject subject;
     subject = (struct subject){.woken = 0};
     small_log_open(&subject.log, DISK_SIZE, &small_log_forever);
-    assert_int_equal(feed_create(subject.log.spool, woken, &subject, &subject.feed), ERROR_NONE);
+    assert_int_equal(feed_create(subject.log.store, woken, &subject, &subject.feed), ERROR_NONE);
     *state = &subject;
     return 0;
 }
@@ -67,9 +67,10 @@ static void run_log(struct subject *subject)
     small_log_settle(&subject->log);
 }
 
-static struct spool_offsets offsets_of(const struct subject *subject, const char *topic)
+static struct store_offsets offsets_of(const struct subject *subject, const char *topic)
 {
-    return spool_offsets(spool_partition(subject->log.spool, span_of(topic, strlen(topic)), 0));
+    return partition_offsets(
+        partitions_find(subject->log.store->partitions, span_of(topic, strlen(topic)), 0));
 }
 
 static void topics_are_made_and_filled(void **state)
@@ -87,9 +88,9 @@ static void topics_are_made_and_filled(void **state)
     assert_int_equal(offsets_of(subject, "empty").next, 0);
     assert_int_equal(offsets_of(subject, "access").next, 4);
     assert_int_equal(offsets_of(subject, "t").next, 2);
-    struct spool_topic made =
-        spool_topic_view(spool_find_topic(subject->log.spool, span_of("access", 6)));
-    assert_int_equal(made.durability, SPOOL_PROCESS_CRASH);
+    struct store_topic made =
+        topic_view(partitions_find_topic(subject->log.store->partitions, span_of("access", 6)));
+    assert_int_equal(made.durability, STORE_PROCESS_CRASH);
     assert_int_equal(made.partitions, 1);
 }
 
@@ -125,14 +126,14 @@ static void it_waits_for_memory(void **state)
     uint32_t count = 0;
     uint8_t *memory;
     for (uint32_t size = 256u << 10; size >= DEVICE_BLOCK; size /= 2)
-        while ((taken[count] = spool_reserve(subject->log.spool, size, &memory)))
+        while ((taken[count] = partitions_reserve(subject->log.store->partitions, size, &memory)))
             count++;
     assert_true(give(subject->feed, "t", 0, 10));
     run_log(subject);
     assert_false(feed_is_idle(subject->feed));
     while (count > 0)
-        spool_release(taken[--count]);
-    spool_retain(subject->log.spool, 1);
+        partitions_release(taken[--count]);
+    cleaner_retain(subject->log.store->cleaner, 1);
     small_log_settle(&subject->log);
     assert_true(feed_is_idle(subject->feed));
     assert_int_equal(offsets_of(subject, "t").next, 2);
@@ -156,7 +157,7 @@ static void two_threads_lose_nothing(void **state)
         run_log(subject);
     pthread_join(thread, NULL);
     for (uint64_t offset = 0; offset < 2 * MANY; offset += 2) {
-        struct spool_read read = {.count = 0};
+        struct store_read read = {.count = 0};
         struct batch batch;
         struct record_reader reader;
         struct record record;
@@ -168,7 +169,7 @@ static void two_threads_lose_nothing(void **state)
         uint32_t number;
         memcpy(&number, record.value.data, sizeof(number));
         assert_int_equal(number, offset / 2);
-        spool_read_end(&read);
+        partition_read_end(&read);
     }
 }
 

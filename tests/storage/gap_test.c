@@ -2,7 +2,7 @@
 // disk while an earlier one does not.
 #include <string.h>
 
-#include "storage/log/spool_priv.h"
+#include "storage/log/maintenance/cleaner.h"
 #include "tests/storage/small_log.h"
 #include "tests/test.h"
 
@@ -21,7 +21,7 @@ static void lose_last_but_one(struct disk *disk)
 
 static void no_records_follow_a_gap(void **state)
 {
-    const struct spool_topic topic = {.durability = SPOOL_PROCESS_CRASH,
+    const struct store_topic topic = {.durability = STORE_PROCESS_CRASH,
                                       .retention_ms = UINT64_MAX,
                                       .retention_bytes = UINT64_MAX};
     struct small_log log;
@@ -30,10 +30,10 @@ static void no_records_follow_a_gap(void **state)
         small_log_append_value(&log, "v", 1);
     lose_last_but_one(log.disk);
     small_log_restart(&log, true);
-    assert_int_equal(spool_offsets(small_log_partition(&log)).next, 2);
+    assert_int_equal(partition_offsets(small_log_partition(&log)).next, 2);
     small_log_append_value(&log, "v", 1);
     small_log_restart(&log, false);
-    assert_int_equal(spool_offsets(small_log_partition(&log)).next, 3);
+    assert_int_equal(partition_offsets(small_log_partition(&log)).next, 3);
     small_log_close(&log);
 }
 
@@ -43,15 +43,15 @@ static void no_records_follow_a_gap(void **state)
 static void start_overlapping(struct small_log *log, uint64_t *offsets)
 {
     static const uint8_t value[10000];
-    static struct spool_append appends[OVERLAPPING];
+    static struct store_append appends[OVERLAPPING];
     const struct record record = {.timestamp_ms = 1, .value = span_of(value, sizeof(value))};
     for (uint32_t i = 0; i < OVERLAPPING; i++) {
         appends[i].done = small_log_appended;
         assert_false(small_log_start_append(log, small_log_partition(log),
                                             small_log_batch(log, record, COMPRESSION_NONE),
                                             &appends[i]));
-        const struct group *group = journal_group(log->spool);
-        spool_submit(log->spool);
+        const struct group *group = journal_group(log->store->journal);
+        store_submit(log->store);
         assert_int_equal(group->state, GROUP_WRITING);
         offsets[i] = group->write.offset;
     }
@@ -71,11 +71,11 @@ static void frames_in_flight_together_leave_no_gap(void **state)
             small_log_append_value(&log, "v", 1);
         disk_rot(log.disk, offsets[damaged] + 200);
         small_log_restart(&log, true);
-        assert_int_equal(spool_figures(log.spool)->journal_rotten > 0, is_sealed);
-        assert_int_equal(spool_figures(log.spool)->unfinished > 0, !is_sealed);
+        assert_int_equal(store_figures(log.store)->journal_rotten > 0, is_sealed);
+        assert_int_equal(store_figures(log.store)->unfinished > 0, !is_sealed);
         small_log_append_value(&log, "v", 1);
         small_log_restart(&log, true);
-        assert_int_equal(spool_offsets(small_log_partition(&log)).next,
+        assert_int_equal(partition_offsets(small_log_partition(&log)).next,
                          1 + (is_sealed ? OVERLAPPING + 1 : damaged));
         small_log_close(&log);
     }
@@ -85,17 +85,17 @@ static void a_sync_waits_for_the_frames_that_it_must_cover(void **state)
 {
     static const uint8_t value[10000];
     const struct record record = {.timestamp_ms = 1, .value = span_of(value, sizeof(value))};
-    struct spool_append appends[] = {{.done = small_log_appended}, {.done = small_log_appended}};
-    struct spool_topic relaxed = small_log_forever;
+    struct store_append appends[] = {{.done = small_log_appended}, {.done = small_log_appended}};
+    struct store_topic relaxed = small_log_forever;
     struct small_log log;
-    relaxed.durability = SPOOL_PROCESS_CRASH;
+    relaxed.durability = STORE_PROCESS_CRASH;
     small_log_open(&log, DISK_SIZE, &small_log_forever);
     assert_false(small_log_put_topic(&log, "r", 1, relaxed));
     for (uint32_t i = 0; i < 2; i++) {
-        assert_false(
-            small_log_start_append(&log, spool_partition(log.spool, span_of(&"rt"[i], 1), 0),
-                                   small_log_batch(&log, record, COMPRESSION_NONE), &appends[i]));
-        spool_submit(log.spool);
+        assert_false(small_log_start_append(
+            &log, partitions_find(log.store->partitions, span_of(&"rt"[i], 1), 0),
+            small_log_batch(&log, record, COMPRESSION_NONE), &appends[i]));
+        store_submit(log.store);
         assert_int_equal(log.disk->waiting_count, 1);
     }
     small_log_close(&log);
@@ -106,7 +106,7 @@ static void a_torn_frame_destroys_none_that_recovery_expects(void **state)
 {
     static const uint8_t value[10000];
     const struct record record = {.timestamp_ms = 1, .value = span_of(value, sizeof(value))};
-    struct spool_append appends[11];
+    struct store_append appends[11];
     for (uint32_t frames = 4; frames < 12; frames++) {
         struct small_log log;
         small_log_open(&log, DISK_SIZE, &small_log_forever);
@@ -114,20 +114,20 @@ static void a_torn_frame_destroys_none_that_recovery_expects(void **state)
         const struct group *group = NULL;
         for (uint32_t frame = 0; frame <= frames; frame++) {
             small_log_settle(&log);
-            group = journal_group(log.spool);
+            group = journal_group(log.store->journal);
             for (uint32_t i = 0; i < 11; i++) {
                 appends[i].done = small_log_appended;
                 assert_false(
                     small_log_start_append(&log, small_log_partition(&log), batch, &appends[i]));
             }
-            for (spool_submit(log.spool); group->state != GROUP_WRITING;)
+            for (store_submit(log.store); group->state != GROUP_WRITING;)
                 assert_true(disk_step(log.disk));
         }
         disk_restart(log.disk, false);
         disk_rot(log.disk, group->write.offset + 200);
         small_log_restart(&log, false);
-        assert_int_equal(spool_figures(log.spool)->journal_rotten, 0);
-        assert_int_equal(spool_offsets(small_log_partition(&log)).next, 11 * frames);
+        assert_int_equal(store_figures(log.store)->journal_rotten, 0);
+        assert_int_equal(partition_offsets(small_log_partition(&log)).next, 11 * frames);
         assert_int_equal(small_log_verify(&log)->rot_count, 0);
         small_log_close(&log);
     }
@@ -141,15 +141,15 @@ static void only_segments_with_a_gap_are_read(void **state)
     struct small_log log;
     small_log_open(&log, DISK_SIZE, &small_log_forever);
     small_log_restart(&log, false);
-    const struct superblock *layout = &log.spool->layout;
-    uint64_t frame = journal_offset(layout) + log.spool->journal.position % layout->journal_size;
+    const struct superblock *layout = &log.store->journal->layout;
+    uint64_t frame = journal_offset(layout) + log.store->journal->position % layout->journal_size;
     for (uint32_t i = 0; i < 24; i++)
         small_log_append(&log, &record, 1, COMPRESSION_NONE);
     uint32_t segments = small_log_partition(&log)->segment_count;
     disk_rot(log.disk, frame + 100);
     uint64_t before = log.disk->reads;
     small_log_restart(&log, true);
-    assert_true(spool_figures(log.spool)->journal_rotten > 0);
+    assert_true(store_figures(log.store)->journal_rotten > 0);
     assert_true(log.disk->reads - before < segments);
     small_log_close(&log);
 }
@@ -157,26 +157,26 @@ static void only_segments_with_a_gap_are_read(void **state)
 // Where a gap had the newest segment lost, one that compaction has written may be the newest.
 static void what_follows_compacted_records_lasts(void **state)
 {
-    struct spool_read read = {.count = 0};
+    struct store_read read = {.count = 0};
     struct small_log log;
     small_log_open(&log, DISK_SIZE, &small_log_forever);
     small_log_append_value(&log, "v", 1);
     small_log_restart(&log, false); // it is in its segment by now
     const struct partition *partition = small_log_partition(&log);
-    log.spool->directory.segments[partition_segment(partition, 0)].merged = true;
-    assert_int_equal(snapshots_make(log.spool), ERROR_NONE);
+    log.store->partitions->directory.segments[partition_segment(partition, 0)].merged = true;
+    assert_int_equal(snapshots_make(log.store->journal), ERROR_NONE);
     small_log_append_value(&log, "v", 1);
     small_log_restart(&log, true);
     small_log_read(&log, 1, 1000, &read);
     assert_int_equal(read.count, 1);
-    spool_read_end(&read);
+    partition_read_end(&read);
     small_log_close(&log);
 }
 
 // Offsets end somewhere, which no partition gets to but by records that it never had.
 static void a_batch_for_which_there_are_no_offsets_is_refused(void **state)
 {
-    static const uint8_t value[SPOOL_SMALL_MAX];
+    static const uint8_t value[STORE_SMALL_MAX];
     struct record small = {.value = span_of(value, 1)},
                   large = {.value = span_of(value, sizeof(value))};
     struct small_log log;
@@ -187,7 +187,7 @@ static void a_batch_for_which_there_are_no_offsets_is_refused(void **state)
     assert_int_equal(small_log_try_append(&log, &small), ERROR_NO_SPACE);
     assert_int_equal(small_log_try_append(&log, &large), ERROR_NO_SPACE);
     small_log_restart(&log, true);
-    assert_int_equal(spool_offsets(small_log_partition(&log)).next, FORMAT_POSITION_MAX);
+    assert_int_equal(partition_offsets(small_log_partition(&log)).next, FORMAT_POSITION_MAX);
     assert_int_equal(small_log_try_append(&log, &large), ERROR_NO_SPACE);
     small_log_close(&log);
 }

@@ -14,7 +14,7 @@ static void nothing(struct broker_exchange *exchange)
 static enum error open_broker(struct small_log *log, struct timer_wheel *timers,
                               struct broker **broker)
 {
-    const struct broker_options options = {.spool = log->spool, .timers = timers};
+    const struct broker_options options = {.store = log->store, .timers = timers};
     timer_wheel_init(timers, 1000000, 0);
     return broker_create(&options, broker);
 }

@@ -4,7 +4,7 @@
 
 #include "base/bytes/byteorder.h"
 #include "base/hash/crc32c.h"
-#include "storage/log/spool_priv.h"
+#include "storage/log/maintenance/cleaner.h"
 #include "tests/storage/small_log.h"
 #include "tests/test.h"
 
@@ -45,10 +45,10 @@ static uint64_t newest_segment(const struct small_log *log)
 {
     const struct partition *partition = small_log_partition(log);
     uint32_t number = partition_segment(partition, partition->segment_count - 1);
-    return log->spool->directory.segments[number].first_offset;
+    return log->store->partitions->directory.segments[number].first_offset;
 }
 
-static uint64_t end_of(const struct spool_read *read)
+static uint64_t end_of(const struct store_read *read)
 {
     const uint8_t *at = read->pieces[read->count - 1].data;
     const uint8_t *end = at + read->pieces[read->count - 1].size;
@@ -70,11 +70,11 @@ static void a_seek_costs_the_index_and_one_range(void **state)
     for (uint32_t i = 0; i < 500; i++) {
         uint64_t reads = log.disk->reads, bytes = log.disk->read_bytes;
         uint64_t offset = random_below(&random, sealed);
-        struct spool_read read;
+        struct store_read read;
         small_log_read(&log, offset, READ_SIZE, &read);
         assert_true(read.count > 0 && load_be64(read.pieces[0].data) <= offset &&
                     end_of(&read) > offset);
-        spool_read_end(&read);
+        partition_read_end(&read);
         assert_true(log.disk->reads - reads <= 2);
         assert_true(log.disk->read_bytes - bytes <= SMALL_LOG_SEGMENT / 8);
     }
@@ -99,10 +99,10 @@ static void an_open_segment_is_scanned_once(void **state)
         for (uint32_t i = 0; i < 100; i++) {
             uint64_t reads = log.disk->reads, bytes = log.disk->read_bytes;
             uint64_t offset = i == 0 ? end - 1 : first + random_below(&random, end - first);
-            struct spool_read read;
+            struct store_read read;
             small_log_read(&log, offset, READ_SIZE, &read);
             assert_true(read.count > 0 && load_be64(read.pieces[0].data) <= offset);
-            spool_read_end(&read);
+            partition_read_end(&read);
             assert_true(i == 0 || log.disk->reads - reads <= 2);
             assert_true(i == 0 || log.disk->read_bytes - bytes <= SMALL_LOG_SEGMENT / 8);
             small_log_settle(&log); // the index is being written
@@ -123,13 +123,13 @@ static void who_goes_on_does_not_seek(void **state)
     uint64_t offsets[2] = {0, 100}; // of two consumers
     while (offsets[1] < newest_segment(&log))
         for (uint32_t i = 0; i < 2; i++) {
-            struct spool_read read;
+            struct store_read read;
             uint64_t reads = log.disk->reads;
             bool goes_on = offsets[i] != 100;
             small_log_read(&log, offsets[i], READ_SIZE, &read);
             assert_true(log.disk->reads - reads <= (goes_on ? 1 : 2));
             offsets[i] = end_of(&read);
-            spool_read_end(&read);
+            partition_read_end(&read);
         }
     small_log_close(&log);
     free(history);
@@ -147,14 +147,15 @@ static void an_idle_partition_has_no_index_in_memory(void **state)
         fill(&log, &random, history, 20);
         assert_non_null(small_log_partition(&log)->segment_index);
         for (uint32_t i = 0; i < 3; i++)
-            spool_retain(log.spool, now_ms += 20000);
+            cleaner_retain(log.store->cleaner, now_ms += 20000);
         assert_null(small_log_partition(&log)->segment_index);
         small_log_settle(&log);
     }
     uint32_t number = partition_segment(small_log_partition(&log), 0);
-    const uint8_t *block = log.disk->blocks + segment_index_offset(&log.spool->layout, number);
+    const uint8_t *block =
+        log.disk->blocks + segment_index_offset(&log.store->journal->layout, number);
     const struct index *index = (const struct index *)block;
-    assert_true(index_holds(index, number, log.spool->directory.segments[number].mark));
+    assert_true(index_holds(index, number, log.store->partitions->directory.segments[number].mark));
     for (uint32_t i = 1; i < index->count; i++)
         assert_true(index->entries[i].at - index->entries[i - 1].at < SMALL_LOG_SEGMENT / 16);
     assert_int_equal(index->entries[0].at, 0);
@@ -165,8 +166,8 @@ static void an_idle_partition_has_no_index_in_memory(void **state)
 
 static void check_time(struct small_log *log, const struct history *history, uint64_t time_ms)
 {
-    struct spool_find find =
-        small_log_find_time(log->spool, log->disk, small_log_partition(log), time_ms);
+    struct store_find find =
+        small_log_find_time(log->store, log->disk, small_log_partition(log), time_ms);
     uint64_t expected = 0;
     while (expected < history->count && (uint64_t)history->times[expected] < time_ms)
         expected++;
@@ -217,13 +218,14 @@ static void append_liar(struct small_log *log, int64_t record_ms, uint32_t told_
 static void a_batch_that_lies_of_its_time_is_found_by_that(void **state)
 {
     struct small_log log;
-    struct spool_find find = {.done = small_log_found};
+    struct store_find find = {.done = small_log_found};
     enum error error;
     small_log_open(&log, DISK_SIZE, &small_log_forever);
     append_liar(&log, 10, 10);
     append_liar(&log, 10, 2000);
     append_liar(&log, 10, 3000);
-    assert_true(spool_find_time(log.spool, small_log_partition(&log), 1000, &find, &error));
+    assert_true(
+        partition_find_time(log.store->partitions, small_log_partition(&log), 1000, &find, &error));
     assert_int_equal(error, ERROR_NONE);
     assert_int_equal(find.offset, 1);
     assert_int_equal(find.timestamp_ms, 2000);
@@ -233,7 +235,7 @@ static void a_batch_that_lies_of_its_time_is_found_by_that(void **state)
 // As many as one group takes, all of the same size. They are not stored before the log is settled.
 static void append_same(struct small_log *log, int64_t time_ms)
 {
-    static struct spool_append appends[SAME];
+    static struct store_append appends[SAME];
     static uint8_t value[VALUE_SIZE];
     struct record record = {.timestamp_ms = time_ms, .value = span_of(value, VALUE_SIZE)};
     for (uint32_t i = 0; i < SAME; i++) {
@@ -266,11 +268,11 @@ static void an_index_of_what_was_never_stored_is_forgotten(void **state)
     small_log_restart(&log, false);
     append_same(&log, 1);
     for (uint32_t i = 0; i < 3; i++)
-        spool_retain(log.spool, 1000000 + i * 20000);
+        cleaner_retain(log.store->cleaner, 1000000 + i * 20000);
     uint32_t number = partition_segment(small_log_partition(&log), 0);
-    write_only(log.disk, segment_index_offset(&log.spool->layout, number));
+    write_only(log.disk, segment_index_offset(&log.store->journal->layout, number));
     small_log_restart(&log, false);
-    assert_int_equal(spool_offsets(small_log_partition(&log)).next, SAME);
+    assert_int_equal(partition_offsets(small_log_partition(&log)).next, SAME);
     append_same(&log, 1000);
     small_log_settle(&log);
     small_log_restart(&log, false);
@@ -284,19 +286,19 @@ static void an_index_of_what_was_never_stored_is_forgotten(void **state)
 static void a_cold_read_goes_on_behind_padding(void **state)
 {
     static const uint8_t value[VALUE_SIZE];
-    const uint32_t at_once = SPOOL_PIECES + 4;
+    const uint32_t at_once = STORE_PIECES + 4;
     struct record record = {.timestamp_ms = 1, .value = span_of(value, sizeof(value))};
     struct small_log log;
     small_log_open(&log, DISK_SIZE, &small_log_forever);
     for (uint32_t i = 0; i < 2 * at_once; i++) {
         small_log_append(&log, &record, 1, COMPRESSION_NONE);
-        settle_all(log.spool);
+        settle_all(log.store->partitions);
         small_log_settle(&log);
     }
     small_log_restart(&log, false);
     uint64_t offset = 0, before = log.disk->reads;
     for (uint32_t round = 1; round <= 2; round++) {
-        struct spool_read read;
+        struct store_read read;
         small_log_read(&log, offset, (at_once - 1) * DEVICE_BLOCK, &read);
         for (uint32_t i = 0; i < read.count; i++) {
             struct cursor cursor = cursor_of(read.pieces[i]);
@@ -305,28 +307,29 @@ static void a_cold_read_goes_on_behind_padding(void **state)
                 assert_int_equal(batch.base_offset, offset++);
             assert_int_equal(cursor_left(&cursor), 0);
         }
-        spool_read_end(&read);
+        partition_read_end(&read);
         assert_in_range(offset, round * (at_once - 1), round * at_once);
         assert_int_equal(log.disk->reads - before, round);
     }
-    assert_int_equal(spool_figures(log.spool)->rotten, 0);
+    assert_int_equal(store_figures(log.store)->rotten, 0);
     small_log_close(&log);
 }
 
 // Returns true if the read did not have to wait for the disk.
 static bool read_shared(struct small_log *log, uint64_t offset, uint32_t size,
-                        struct spool_read *read)
+                        struct store_read *read)
 {
     enum error error;
     read->done = small_log_read_ended;
-    return spool_read_shared(log->spool, small_log_partition(log), offset, size, read, &error);
+    return partition_read_shared(log->store->partitions, small_log_partition(log), offset, size,
+                                 read, &error);
 }
 
 static void cold_reads_are_shared_and_read_ahead(void **state)
 {
     static const uint8_t value[1000];
     const uint32_t count = 6000, size = 64u << 10; // more than the log's memory
-    struct spool_read reads[4];
+    struct store_read reads[4];
     struct small_log log;
     small_log_open(&log, DISK_SIZE, &small_log_forever);
     for (uint32_t i = 0; i < count; i++)
@@ -345,7 +348,7 @@ static void cold_reads_are_shared_and_read_ahead(void **state)
             assert_int_equal(end_of(&reads[3]), middle + 1);
             offset = end_of(&reads[0]);
             for (uint32_t i = 0; i < 4; i++)
-                spool_read_end(&reads[i]);
+                partition_read_end(&reads[i]);
         }
         assert_int_equal(waits, 2 * 3);
         assert_true(log.disk->read_bytes - before < small_log_partition(&log)->size * 11 / 10);
@@ -357,9 +360,9 @@ static void compacted_records_are_not_served_from_a_shared_read(void **state)
 {
     static const uint8_t value[30000];
     struct record record = {.key = span_of("k", 1), .value = span_of(value, sizeof(value))};
-    struct spool_read read;
+    struct store_read read;
     struct small_log log;
-    small_log_open(&log, DISK_SIZE, &(struct spool_topic){.compacted = true});
+    small_log_open(&log, DISK_SIZE, &(struct store_topic){.compacted = true});
     for (uint32_t i = 0; i < 10; i++)
         small_log_append(&log, &record, 1, COMPRESSION_NONE);
     small_log_restart(&log, false);
@@ -367,9 +370,9 @@ static void compacted_records_are_not_served_from_a_shared_read(void **state)
         read_shared(&log, 0, 1, &read);
         do
             small_log_settle(&log);
-        while (spool_compact(log.spool, 0, SPOOL_COMPACT_STEP));
+        while (cleaner_compact(log.store->cleaner, 0, STORE_COMPACT_STEP));
         assert_int_equal(end_of(&read) > 1, round);
-        spool_read_end(&read);
+        partition_read_end(&read);
     }
     small_log_close(&log);
 }

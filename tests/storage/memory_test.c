@@ -43,7 +43,7 @@ static void many_answers_share_a_limit(void **state)
     request.topics.count = 1;
     small_log_open(&log, DISK_SIZE, &small_log_forever);
     timer_wheel_init(&timers, 1000000, 0);
-    const struct broker_options options = {.spool = log.spool, .timers = &timers};
+    const struct broker_options options = {.store = log.store, .timers = &timers};
     assert_int_equal(broker_create(&options, &broker), ERROR_NONE);
     for (uint32_t i = 0; i < CLIENTS; i++) {
         clients[i].exchange = (struct broker_exchange){

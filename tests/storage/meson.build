@@ -1,7 +1,7 @@
 disk_lib = static_library('disk', 'disk.c',
-  include_directories: root, dependencies: [spool_dep, cmocka_dep])
+  include_directories: root, dependencies: [store_dep, cmocka_dep])
 disk_dep = declare_dependency(
-  link_with: disk_lib, include_directories: root, dependencies: [spool_dep, cmocka_dep])
+  link_with: disk_lib, include_directories: root, dependencies: [store_dep, cmocka_dep])
 small_log_lib = static_library('small_log', 'small_log.c', dependencies: [disk_dep])
 small_log_dep = declare_dependency(link_with: small_log_lib, dependencies: [disk_dep])
 
@@ -31,7 +31,7 @@ shared = {
   'rot': 'storage/log',
   'settings': 'storage/log storage/kafka',
   'space': 'storage/log',
-  'spool': 'storage/log',
+  'store': 'storage/log',
   'superblock': 'storage/log',
   'transactions': 'storage/kafka',
 }

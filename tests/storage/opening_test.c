@@ -2,16 +2,16 @@
 #include <string.h>
 
 #include "storage/log/check.h"
-#include "storage/log/spool_priv.h"
+#include "storage/log/maintenance/cleaner.h"
 #include "tests/storage/small_log.h"
 #include "tests/test.h"
 
 #define DISK_SIZE (8u << 20)
 #define LARGE     100000u // bytes of a value that is written to its segment at once
 
-static void open_log(struct small_log *log, enum spool_durability durability)
+static void open_log(struct small_log *log, enum store_durability durability)
 {
-    const struct spool_topic topic = {
+    const struct store_topic topic = {
         .durability = durability, .retention_ms = UINT64_MAX, .retention_bytes = UINT64_MAX};
     small_log_open(log, DISK_SIZE, &topic);
 }
@@ -24,7 +24,7 @@ static void append(struct small_log *log, uint32_t size)
 
 static uint64_t next_offset(const struct small_log *log)
 {
-    return spool_offsets(small_log_partition(log)).next;
+    return partition_offsets(small_log_partition(log)).next;
 }
 
 // Returns the bytes of segments that were read for it.
@@ -32,15 +32,16 @@ static uint64_t restart(struct small_log *log)
 {
     uint64_t before = log->disk->read_bytes;
     small_log_restart(log, false);
-    return log->disk->read_bytes - before - segment_offset(&log->spool->layout, 0);
+    return log->disk->read_bytes - before - segment_offset(&log->store->journal->layout, 0);
 }
 
 static void opening_reads_no_more_of_a_longer_log(void **state)
 {
     for (uint32_t count = 10; count < 50; count += 9) {
         struct small_log log;
-        open_log(&log, SPOOL_PROCESS_CRASH);
-        uint64_t most = 4 * log.spool->layout.journal_size + 2 * LARGE; // then a flush starts
+        open_log(&log, STORE_PROCESS_CRASH);
+        uint64_t most =
+            4 * log.store->journal->layout.journal_size + 2 * LARGE; // then a flush starts
         for (uint32_t i = 0; i < count; i++)
             append(&log, LARGE);
         assert_in_range(restart(&log), 0, most);
@@ -52,23 +53,23 @@ static void opening_reads_no_more_of_a_longer_log(void **state)
 // Where on the disk the next frame goes.
 static uint64_t next_frame(const struct small_log *log)
 {
-    const struct superblock *layout = &log->spool->layout;
-    return journal_offset(layout) + log->spool->journal.position % layout->journal_size;
+    const struct superblock *layout = &log->store->journal->layout;
+    return journal_offset(layout) + log->store->journal->position % layout->journal_size;
 }
 
 static void rot_in_the_last_batch_of_an_idle_log_is_rot(void **state)
 {
-    for (enum spool_durability durability = 0; durability < SPOOL_DURABILITIES; durability++) {
+    for (enum store_durability durability = 0; durability < STORE_DURABILITIES; durability++) {
         struct small_log log;
         open_log(&log, durability);
         append(&log, LARGE);
         uint64_t end = next_frame(&log);
         for (uint32_t i = 0; i < 5; i++) {
-            spool_seal(log.spool);
+            journal_seal(log.store->journal);
             small_log_settle(&log);
         }
         assert_in_range(next_frame(&log), end, end + 2 * DEVICE_BLOCK); // then the disk may rest
-        disk_rot(log.disk, segment_offset(&log.spool->layout, 0) + 1000);
+        disk_rot(log.disk, segment_offset(&log.store->journal->layout, 0) + 1000);
         small_log_restart(&log, true);
         assert_int_equal(next_offset(&log), 1);
         assert_int_equal(small_log_verify(&log)->rot_count, 1);
@@ -79,14 +80,14 @@ static void rot_in_the_last_batch_of_an_idle_log_is_rot(void **state)
 static void rot_in_the_last_group_of_a_stopped_log_is_rot(void **state)
 {
     struct small_log log;
-    open_log(&log, SPOOL_POWER_CUT);
+    open_log(&log, STORE_POWER_CUT);
     append(&log, 100);
     uint64_t last = next_frame(&log);
     append(&log, 100);
-    spool_stop(log.spool);
+    store_stop(log.store);
     disk_rot(log.disk, last + 100);
     small_log_restart(&log, true);
-    assert_int_equal(spool_figures(log.spool)->journal_rotten, DEVICE_BLOCK);
+    assert_int_equal(store_figures(log.store)->journal_rotten, DEVICE_BLOCK);
     assert_int_equal(next_offset(&log), 2);
     small_log_close(&log);
 }
@@ -94,9 +95,9 @@ static void rot_in_the_last_group_of_a_stopped_log_is_rot(void **state)
 static void no_batch_is_read_after_a_stop(void **state)
 {
     struct small_log log;
-    open_log(&log, SPOOL_NOTHING);
+    open_log(&log, STORE_NOTHING);
     append(&log, LARGE);
-    spool_stop(log.spool);
+    store_stop(log.store);
     disk_restart(log.disk, true);
     assert_int_equal(restart(&log), 0);
     assert_int_equal(next_offset(&log), 1);
@@ -109,12 +110,12 @@ static void a_sector_that_cannot_be_read_is_rot(void **state)
         struct small_log log;
         struct health *health;
         char why[ERRBUF_SIZE];
-        open_log(&log, SPOOL_POWER_CUT);
+        open_log(&log, STORE_POWER_CUT);
         uint64_t frame = next_frame(&log);
         append(&log, 100);
         append(&log, 100);
-        spool_stop(log.spool);
-        const struct superblock *layout = &log.spool->layout;
+        store_stop(log.store);
+        const struct superblock *layout = &log.store->journal->layout;
         const uint64_t places[] = {
             frame,        next_frame(&log),           0,
             DEVICE_BLOCK, snapshot_offset(layout, 0), snapshot_offset(layout, 1)};
@@ -122,7 +123,7 @@ static void a_sector_that_cannot_be_read_is_rot(void **state)
         log.disk->unreadable_size = DISK_SECTOR;
         small_log_restart(&log, true);
         assert_int_equal(next_offset(&log), 2);
-        assert_int_equal(spool_figures(log.spool)->journal_rotten > 0, places[i] == frame);
+        assert_int_equal(store_figures(log.store)->journal_rotten > 0, places[i] == frame);
         assert_int_equal(health_check(&log.disk->device, &health, why), ERROR_NONE);
         health_free(health);
         small_log_close(&log);
@@ -132,17 +133,17 @@ static void a_sector_that_cannot_be_read_is_rot(void **state)
 // It may come back, with all that is on it.
 static void a_disk_that_reads_little_is_left_alone(void **state)
 {
-    const struct spool_options options = {.memory = 4u << 20};
+    const struct store_options options = {.memory = 4u << 20};
     struct small_log log;
-    struct spool *spool;
+    struct store *store;
     char why[ERRBUF_SIZE];
-    open_log(&log, SPOOL_POWER_CUT);
+    open_log(&log, STORE_POWER_CUT);
     append(&log, 100);
     log.disk->unreadable_size = 2 * DEVICE_BLOCK;
-    assert_int_equal(spool_open(&log.disk->device, &options, &spool, why), ERROR_DEVICE);
-    log.disk->unreadable = journal_offset(&log.spool->layout);
-    log.disk->unreadable_size = log.spool->layout.journal_size;
-    assert_int_equal(spool_open(&log.disk->device, &options, &spool, why), ERROR_DEVICE);
+    assert_int_equal(store_open(&log.disk->device, &options, &store, why), ERROR_DEVICE);
+    log.disk->unreadable = journal_offset(&log.store->journal->layout);
+    log.disk->unreadable_size = log.store->journal->layout.journal_size;
+    assert_int_equal(store_open(&log.disk->device, &options, &store, why), ERROR_DEVICE);
     log.disk->unreadable_size = 0;
     small_log_restart(&log, true);
     assert_int_equal(next_offset(&log), 1);
@@ -152,7 +153,7 @@ static void a_disk_that_reads_little_is_left_alone(void **state)
 // Two frames cannot be read at one start, so that the journal goes on at the place of the first.
 static void lose_two_frames(struct small_log *log)
 {
-    open_log(log, SPOOL_POWER_CUT);
+    open_log(log, STORE_POWER_CUT);
     append(log, 100);
     log->disk->unreadable = next_frame(log);
     append(log, 200);
@@ -183,7 +184,7 @@ static void a_frame_that_was_not_overwritten_breaks_the_chain(void **state)
     append(&log, 100);
     memcpy(frame, old, sizeof(old));
     small_log_restart(&log, true);
-    assert_int_equal(spool_figures(log.spool)->journal_rotten, DEVICE_BLOCK);
+    assert_int_equal(store_figures(log.store)->journal_rotten, DEVICE_BLOCK);
     assert_int_equal(next_offset(&log), 3);
     small_log_close(&log);
 }

@@ -6,7 +6,7 @@
 //   SEED=17 tests packing      one seed again
 #include <string.h>
 
-#include "storage/log/spool_priv.h"
+#include "storage/log/maintenance/cleaner.h"
 #include "storage/record/batch_builder.h"
 #include "tests/seeds.h"
 #include "tests/storage/small_log.h"
@@ -55,7 +55,7 @@ static uint32_t below(uint32_t bound)
 
 static struct partition *partition_at(uint32_t index)
 {
-    return spool_partition(run.log.spool, span_of_string("t"), index);
+    return partitions_find(run.log.store->partitions, span_of_string("t"), index);
 }
 
 // Leaves disk operations in flight, so that appends meet every step of a pass.
@@ -64,9 +64,9 @@ static void compact_some(uint32_t steps)
     struct disk *disk = run.log.disk;
     disk->left = below(run.has_twins ? 6 : 100) == 0 ? below(20) : UINT64_MAX;
     for (; steps > 0 && !disk->cut; steps--) {
-        spool_compact(run.log.spool, ++run.now_ms, 150000);
-        spool_erase(run.log.spool, 100 * run.now_ms);
-        spool_submit(run.log.spool);
+        cleaner_compact(run.log.store->cleaner, ++run.now_ms, 150000);
+        cleaner_erase(run.log.store->cleaner, 100 * run.now_ms);
+        store_submit(run.log.store);
         for (uint32_t i = below(6); i > 0; i--)
             disk_step(disk);
     }
@@ -101,7 +101,7 @@ static bool produce(uint32_t index, const uint32_t *keys, uint32_t count, bool d
     EXPECT(!batch_builder_finish(&builder,
                                  !run.has_twins && below(10) ? COMPRESSION_NONE : COMPRESSION_LZ4,
                                  run.log.compressor, compressed, &bytes));
-    struct spool_append append = {.done = small_log_appended};
+    struct store_append append = {.done = small_log_appended};
     enum error error;
     for (uint32_t i = 0; (error = small_log_start_append(&run.log, partition_at(index), bytes,
                                                          &append)) == ERROR_FULL;
@@ -109,7 +109,7 @@ static bool produce(uint32_t index, const uint32_t *keys, uint32_t count, bool d
         EXPECT(i < 5000);
         compact_some(10);
     }
-    spool_compact(run.log.spool, run.now_ms, 150000); // the batch is not visible yet
+    cleaner_compact(run.log.store->cleaner, run.now_ms, 150000); // the batch is not visible yet
     small_log_settle(&run.log);
     for (uint32_t i = 0; deletes && i < count; i++)
         run.partitions[index].tombstones[keys[i]] = append.first_offset + i;
@@ -159,10 +159,11 @@ static void check_partition(uint32_t index, bool is_compacted)
 {
     uint32_t count = 0;
     for (uint64_t offset = 0; offset < partition_at(index)->next_offset;) {
-        struct spool_read read = {.done = small_log_read_ended};
+        struct store_read read = {.done = small_log_read_ended};
         struct batch batch;
         enum error error;
-        spool_read_shared(run.log.spool, partition_at(index), offset, below(300000), &read, &error);
+        partition_read_shared(run.log.store->partitions, partition_at(index), offset, below(300000),
+                              &read, &error);
         small_log_settle(&run.log);
         EXPECT(read.count > 0);
         for (uint32_t i = 0; i < read.count; i++) {
@@ -173,7 +174,7 @@ static void check_partition(uint32_t index, bool is_compacted)
                 count += check_batch(&run.partitions[index], &batch, is_compacted);
             }
         }
-        spool_read_end(&read);
+        partition_read_end(&read);
     }
     EXPECT(count == run.partitions[index].keys);
 }
@@ -183,7 +184,7 @@ static uint64_t read_clock(void)
     return run.now_ms;
 }
 
-static void open_log(uint64_t seed, uint32_t partitions_max, struct spool_topic options)
+static void open_log(uint64_t seed, uint32_t partitions_max, struct store_topic options)
 {
     options.compacted = true;
     options.tombstone_ms = 86400000;
@@ -199,7 +200,7 @@ static void open_log(uint64_t seed, uint32_t partitions_max, struct spool_topic 
 
 static void simulate(uint64_t seed)
 {
-    open_log(seed, PARTITIONS_MAX, (struct spool_topic){.name.size = 0});
+    open_log(seed, PARTITIONS_MAX, (struct store_topic){.name.size = 0});
     EXPECT(!small_log_put_topic(&run.log, "other", 1, small_log_forever));
     uint32_t keys = 0, size = 10 + below(BATCH_MAX - 9);
     for (uint32_t i = 0; add_keys(i % run.count, size); i++)
@@ -216,7 +217,7 @@ static void simulate(uint64_t seed)
             check_partition(below(run.count), false);
     }
     for (uint32_t i = 0; i < 400; i++, small_log_fill_up(&run.log))
-        spool_compact(run.log.spool, run.now_ms += 100, SPOOL_COMPACT_STEP);
+        cleaner_compact(run.log.store->cleaner, run.now_ms += 100, STORE_COMPACT_STEP);
     small_log_restart(&run.log, true);
     for (uint32_t i = 0; i < run.count; i++) {
         const struct partition *partition = partition_at(i);
@@ -236,9 +237,9 @@ static void a_full_log_accepts_scattered_tombstones(void **state)
 static void pass_time(uint32_t rounds)
 {
     for (; rounds > 0; rounds--) {
-        spool_retain(run.log.spool, run.now_ms += 100);
+        cleaner_retain(run.log.store->cleaner, run.now_ms += 100);
         small_log_settle(&run.log);
-        spool_compact(run.log.spool, run.now_ms, SPOOL_COMPACT_STEP);
+        cleaner_compact(run.log.store->cleaner, run.now_ms, STORE_COMPACT_STEP);
         if (below(2))
             small_log_fill_up(&run.log);
         small_log_settle(&run.log);
@@ -248,14 +249,14 @@ static void pass_time(uint32_t rounds)
 // The log has space, or is full of droppable segments, or stays full until after the last record.
 static void simulate_growth(uint64_t seed)
 {
-    open_log(seed, 1, (struct spool_topic){.compaction_lag_max_ms = 1000});
+    open_log(seed, 1, (struct store_topic){.compaction_lag_max_ms = 1000});
     run.has_twins = true;
     run.log.memory_size = 32U << 20;
     run.log.now_ms = read_clock;
     small_log_restart(&run.log, false);
     for (uint32_t keys = 50 + below(100); run.partitions[0].keys < keys;)
         EXPECT(add_keys(0, TWINS * (1 + below(BLOCKS_MAX))));
-    struct spool_topic other = small_log_forever;
+    struct store_topic other = small_log_forever;
     other.drops_oldest = seed % 3 == 1;
     bool is_full = seed % 3 == 2;
     if (is_full || other.drops_oldest)
@@ -274,11 +275,11 @@ static void simulate_growth(uint64_t seed)
         small_log_delete_topic(&run.log, span_of_string("other"));
     }
     pass_time(400);
-    uint32_t free_count = run.log.spool->directory.free_count;
-    EXPECT(!run.log.spool->compaction.partition);
+    uint32_t free_count = run.log.store->partitions->directory.free_count;
+    EXPECT(!run.log.store->cleaner->compaction.partition);
     check_partition(0, true);
     small_log_restart(&run.log, false);
-    EXPECT(run.log.spool->directory.free_count == free_count);
+    EXPECT(run.log.store->partitions->directory.free_count == free_count);
     check_partition(0, true);
     EXPECT(small_log_verify(&run.log)->rot_count == 0);
     small_log_close(&run.log);

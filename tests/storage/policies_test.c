@@ -4,7 +4,7 @@
 //
 //   SEEDS=5000 tests policies   more seeds
 //   SEED=17 tests policies      one seed again
-#include "storage/log/spool_priv.h"
+#include "storage/log/maintenance/cleaner.h"
 #include "tests/seeds.h"
 #include "tests/storage/small_log.h"
 #include "tests/test.h"
@@ -19,7 +19,7 @@
 
 struct model {
     char name[2];
-    struct spool_topic options;
+    struct store_topic options;
     uint32_t rate;             // large records per second
     uint32_t keys;             // that they update
     uint64_t ends[SECONDS];    // the next offset after each second
@@ -55,7 +55,7 @@ static uint64_t now_ms(void)
 
 static struct partition *partition_of(const struct model *topic)
 {
-    return spool_partition(run.log.spool, span_of_string(topic->name), 0);
+    return partitions_find(run.log.store->partitions, span_of_string(topic->name), 0);
 }
 
 static void create_topic(uint32_t index)
@@ -83,9 +83,10 @@ static void create_topic(uint32_t index)
 static void maintain(void)
 {
     for (uint32_t round = 0; round < 3; round++) {
-        spool_retain(run.log.spool, now_ms());
+        cleaner_retain(run.log.store->cleaner, now_ms());
         small_log_settle(&run.log);
-        for (uint32_t i = 0; spool_compact(run.log.spool, now_ms(), SPOOL_COMPACT_STEP); i++) {
+        for (uint32_t i = 0; cleaner_compact(run.log.store->cleaner, now_ms(), STORE_COMPACT_STEP);
+             i++) {
             EXPECT(i < 5000);
             small_log_settle(&run.log);
         }
@@ -98,9 +99,8 @@ static uint32_t count_droppable(void)
     for (const struct model *topic = run.topics; topic < run.topics + TOPICS; topic++) {
         const struct partition *partition = partition_of(topic);
         for (uint32_t i = 0; topic->options.drops_oldest && i + 1 < partition->segment_count; i++)
-            count +=
-                run.log.spool->directory.segments[partition_segment(partition, i)].next_offset <=
-                topic->held;
+            count += run.log.store->partitions->directory.segments[partition_segment(partition, i)]
+                         .next_offset <= topic->held;
     }
     return count;
 }
@@ -113,7 +113,7 @@ static bool produce(const struct model *topic, uint32_t key, uint32_t size)
                                   .key = span_of(&key, sizeof(key)),
                                   .value = span_of(size ? value : NULL, size)};
     struct span batch = small_log_batch(&run.log, record, COMPRESSION_NONE);
-    struct spool_append append = {.done = small_log_appended};
+    struct store_append append = {.done = small_log_appended};
     enum error error;
     for (uint32_t i = 0; (error = small_log_start_append(&run.log, partition_of(topic), batch,
                                                          &append)) == ERROR_FULL;
@@ -122,8 +122,8 @@ static bool produce(const struct model *topic, uint32_t key, uint32_t size)
         maintain();
     }
     small_log_settle(&run.log);
-    struct spool_space space = spool_space(run.log.spool);
-    EXPECT(run.log.spool->directory.droppable_count == count_droppable());
+    struct store_space space = space_usage(run.log.store->cleaner);
+    EXPECT(run.log.store->partitions->directory.droppable_count == count_droppable());
     EXPECT(!error || (count_droppable() == 0 && space.used_bytes == space.bytes));
     run.refusals += error != ERROR_NONE;
     return !error;
@@ -144,10 +144,10 @@ static void act(struct model *topic)
     topic->ends[run.second] = partition->next_offset;
     if (topic->held == NEVER && !topic->options.compacted && below(50) == 0) {
         topic->held = partition->first_offset + below(20);
-        spool_hold(run.log.spool, partition, topic->held);
+        partition_hold(run.log.store->partitions, partition, topic->held);
     } else if (topic->held != NEVER && below(8) == 0) {
         topic->held = NEVER;
-        spool_release_hold(run.log.spool, partition);
+        partition_release_hold(run.log.store->partitions, partition);
     }
     if (topic->held != NEVER)
         topic->since = run.second;
@@ -155,18 +155,18 @@ static void act(struct model *topic)
 
 static bool has_record(const struct model *topic, uint64_t end)
 {
-    struct spool_read read = {.done = small_log_read_ended};
+    struct store_read read = {.done = small_log_read_ended};
     enum error error;
-    spool_read(run.log.spool, partition_of(topic), end - 1, 1, &read, &error);
+    partition_read(run.log.store->partitions, partition_of(topic), end - 1, 1, &read, &error);
     small_log_settle(&run.log);
     bool found = read.count > 0 && batch_next_offset_at(read.pieces[0].data) == end;
-    spool_read_end(&read);
+    partition_read_end(&read);
     return found;
 }
 
 static void check_limits(const struct model *topic)
 {
-    const struct spool_topic *options = &topic->options;
+    const struct store_topic *options = &topic->options;
     uint64_t first = partition_of(topic)->first_offset, second = run.second;
     uint64_t retention = options->retention_ms / 1000, life = 2 * retention + SLACK_S;
     uint64_t lag = options->compaction_lag_max_ms / 1000 + SLACK_S;
@@ -207,7 +207,7 @@ static void simulate(void)
             topic->since = run.second;
         }
     }
-    run.dropped += spool_figures(run.log.spool)->dropped;
+    run.dropped += store_figures(run.log.store)->dropped;
     small_log_close(&run.log);
 }
 

@@ -101,7 +101,7 @@ static void a_malformed_record_with_a_valid_crc_is_refused(void **state)
     assert_int_equal(rig_produce(rig, "t", 0, batch)->error_code, KAFKA_ERROR_INVALID_RECORD);
     assert_int_equal(rig_produce(rig, "t", 0, span_of_string(""))->error_code,
                      KAFKA_ERROR_INVALID_RECORD);
-    assert_int_equal(spool_offsets(small_log_partition(&rig->log)).next, 0);
+    assert_int_equal(partition_offsets(small_log_partition(&rig->log)).next, 0);
 }
 
 static void an_error_without_a_response_is_passed_to_the_connection(void **state)
@@ -269,7 +269,7 @@ static void an_epoch_that_never_existed_has_no_end(void **state)
 static void an_offset_whose_append_is_in_flight_is_in_range(void **state)
 {
     struct broker_rig *rig = *state;
-    struct spool_append append = {.done = small_log_appended};
+    struct store_append append = {.done = small_log_appended};
     struct span batch = small_log_batch(&rig->log, (struct record){0}, COMPRESSION_NONE);
     small_log_start_append(&rig->log, small_log_partition(&rig->log), batch, &append);
     const struct kafka_fetch_request_topic topic = {
@@ -364,7 +364,7 @@ static void a_fetch_without_memory_pauses_briefly(void **state)
     const struct kafka_fetch_request_partition partition = {.max_bytes = 1 << 20};
     fill(rig, "t", 0, 1);
     rig_restart(rig);
-    for (uint8_t *memory; spool_reserve(rig->log.spool, sizeof(filler), &memory);)
+    for (uint8_t *memory; partitions_reserve(rig->log.store->partitions, sizeof(filler), &memory);)
         ;
     assert_int_equal(batches_of(fetch(rig, "t", request, &partition, 1)), 0);
     assert_in_range(rig->waited_ms, 10, WAIT_MS / 5);

@@ -150,7 +150,7 @@ static void hear_error(struct producer *producer, const struct outgoing *batch, 
     struct actor *actor = &producer->actor;
     bool is_oldest = batch == oldest_of(producer, batch->partition);
     bool may_lose =
-        topic_of(actor, producer->topic)->durability != SPOOL_POWER_CUT || actor->witness->rots;
+        topic_of(actor, producer->topic)->durability != STORE_POWER_CUT || actor->witness->rots;
     producer->drains = true;
     // A gap before the oldest batch means that acknowledged records are lost.
     if (error != KAFKA_ERROR_OUT_OF_ORDER_SEQUENCE_NUMBER || (is_oldest && !may_lose))

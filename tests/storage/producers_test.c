@@ -1,7 +1,7 @@
 // Idempotent producers: how many are known, and who is forgotten.
 #include <stdlib.h>
 
-#include "storage/log/producers.h"
+#include "storage/log/partitions/producers.h"
 #include "storage/record/batch.h"
 #include "storage/record/batch_builder.h"
 #include "tests/storage/small_log.h"

@@ -1,7 +1,7 @@
 // Compaction of a batch that compresses worse without its deleted record.
 #include <string.h>
 
-#include "storage/log/spool_priv.h"
+#include "storage/log/maintenance/cleaner.h"
 #include "storage/record/batch_builder.h"
 #include "tests/storage/small_log.h"
 #include "tests/test.h"
@@ -30,7 +30,7 @@ static void append(struct record record)
 
 static void open_log(void)
 {
-    const struct spool_topic topic = {
+    const struct store_topic topic = {
         .compacted = true, .tombstone_ms = TOMBSTONE_MS, .compaction_lag_max_ms = LAG_MS};
     struct random random = random_from_seed(1);
     for (size_t i = 0; i < sizeof(noise); i++)
@@ -63,13 +63,13 @@ static void open_with_batch(uint32_t growth)
 // Closes the newest segment, and compacts when tombstones have expired. Compaction must then rest.
 static void compact_later(void)
 {
-    if (space_available(rig.spool, NULL) > 0)
+    if (space_available(rig.store->cleaner, NULL) > 0)
         append(record_of("other", noise, 1));
     now_ms += TOMBSTONE_MS + 1;
-    spool_retain(rig.spool, now_ms);
+    cleaner_retain(rig.store->cleaner, now_ms);
     small_log_settle(&rig);
     for (uint32_t i = 0; i < 400; i++, small_log_fill_up(&rig))
-        assert_true(!spool_compact(rig.spool, now_ms, 60000) || i < 300);
+        assert_true(!cleaner_compact(rig.store->cleaner, now_ms, 60000) || i < 300);
 }
 
 // Returns the number of values and tombstones of a key. "" counts the records without a key.
@@ -77,7 +77,7 @@ static uint32_t count_records(const char *key)
 {
     uint32_t count = 0;
     for (uint64_t offset = 0; offset < small_log_partition(&rig)->next_offset;) {
-        struct spool_read read;
+        struct store_read read;
         struct batch batch;
         struct record_reader reader;
         struct record record;
@@ -89,7 +89,7 @@ static uint32_t count_records(const char *key)
         while (!record_next(&reader, &record))
             count += span_equal(record.key, span_of_string(key));
         offset = (uint64_t)batch_next_offset(&batch);
-        spool_read_end(&read);
+        partition_read_end(&read);
     }
     return count;
 }
@@ -111,7 +111,8 @@ static void fill_segment_and_delete(void)
     append(record_of("filler", noise, 130000));
     append(record_of("other", noise, 1));
     compact_later(); // rewrites the segment without padding
-    uint64_t left = segment_room(&rig.spool->directory) - small_log_partition(&rig)->size;
+    uint64_t left =
+        segment_room(&rig.store->partitions->directory) - small_log_partition(&rig)->size;
     append(record_of("last", noise, left - 200));
     compact_later();
     append(record_of("deleted", NULL, 0));
@@ -147,7 +148,7 @@ static void full_segments_spill_and_are_packed(void **state)
 static void open_with_far_matches(bool drops_oldest)
 {
     static uint8_t value[FAR_SIZE], compressed[COMPRESSED_SIZE_MAX(sizeof(raw))];
-    struct spool_topic other = small_log_forever;
+    struct store_topic other = small_log_forever;
     struct batch_builder builder;
     struct span bytes;
     open_log();
@@ -166,28 +167,29 @@ static void open_with_far_matches(bool drops_oldest)
         batch_builder_finish(&builder, COMPRESSION_ZSTD, rig.compressor, compressed, &bytes));
     small_log_append_batch(&rig, bytes);
     append(record_of("deleted", NULL, 0));
-    partition_roll(rig.spool, small_log_partition(&rig));
+    partition_roll(rig.store->cleaner, small_log_partition(&rig));
     other.drops_oldest = drops_oldest;
     assert_false(small_log_put_topic(&rig, "ballast", 1, other));
-    for (; space_takeable(rig.spool, NULL) > 1; small_log_settle(&rig))
-        partition_roll(rig.spool, spool_partition(rig.spool, span_of_string("ballast"), 0));
+    for (; space_takeable(rig.store->cleaner, NULL) > 1; small_log_settle(&rig))
+        partition_roll(rig.store->cleaner,
+                       partitions_find(rig.store->partitions, span_of_string("ballast"), 0));
 }
 
 static void spills_take_no_reserved_segment(void **state)
 {
     for (uint32_t drops_oldest = 0; drops_oldest < 2; drops_oldest++) {
         open_with_far_matches(drops_oldest);
-        uint32_t free_count = space_free(rig.spool);
+        uint32_t free_count = space_free(rig.store->cleaner);
         for (uint32_t i = 0; i < 100; i++, small_log_settle(&rig))
-            spool_compact(rig.spool, now_ms, 60000);
+            cleaner_compact(rig.store->cleaner, now_ms, 60000);
         // The merge waits for retention with its one spill, or has given it back.
-        assert_int_equal(space_free(rig.spool), free_count - drops_oldest);
+        assert_int_equal(space_free(rig.store->cleaner), free_count - drops_oldest);
         assert_int_equal(count_records("deleted"), 2);
         if (!drops_oldest)
             small_log_delete_topic(&rig, span_of_string("ballast"));
         for (uint32_t i = 0; i < 100; i++, small_log_settle(&rig)) {
-            spool_retain(rig.spool, now_ms);
-            spool_compact(rig.spool, now_ms, 60000);
+            cleaner_retain(rig.store->cleaner, now_ms);
+            cleaner_compact(rig.store->cleaner, now_ms, 60000);
         }
         small_log_restart(&rig, true);
         assert_int_equal(small_log_partition(&rig)->segment_count, 4 + 1);
@@ -200,7 +202,7 @@ static void spills_take_no_reserved_segment(void **state)
 static void a_contradictory_spill_changes_nothing(void **state)
 {
     open_with_batch(TWIN_SIZE);
-    struct directory *directory = &rig.spool->directory;
+    struct directory *directory = &rig.store->partitions->directory;
     const struct partition *partition = small_log_partition(&rig);
     uint32_t old = partition_segment(partition, 0);
     const struct spill rows[] = {
@@ -241,7 +243,7 @@ static void a_large_incompressible_batch_is_rewritten(void **state)
     struct record records[] = {record_of("deleted", noise, 1),
                                record_of("a", noise, SMALL_LOG_BATCH - 90)};
     small_log_append(&rig, records, COUNT_OF(records), COMPRESSION_LZ4);
-    assert_true(4 * small_log_partition(&rig)->size > largest_region(rig.spool));
+    assert_true(4 * small_log_partition(&rig)->size > largest_region(rig.store->partitions));
     append(record_of("deleted", NULL, 0));
     compact_later();
     assert_int_equal(count_records("deleted"), 1);

@@ -10,8 +10,8 @@
 #define DISK_SIZE   (8u << 20)
 #define NAMED_TIMES 90000u
 
-static const struct spool_topic options = {
-    .retention_ms = 1000, .retention_bytes = 2000, .durability = SPOOL_NOTHING};
+static const struct store_topic options = {
+    .retention_ms = 1000, .retention_bytes = 2000, .durability = STORE_NOTHING};
 
 struct asking {
     struct broker_exchange exchange; // first
@@ -35,7 +35,7 @@ static void open_broker(struct asking *asking)
     small_log_open(&asking->log, DISK_SIZE, &options);
     timer_wheel_init(&asking->timers, 1000000, 0);
     const struct broker_options with = {
-        .spool = asking->log.spool, .timers = &asking->timers, .partitions = 1};
+        .store = asking->log.store, .timers = &asking->timers, .partitions = 1};
     assert_int_equal(broker_create(&with, &asking->broker), ERROR_NONE);
 }
 
@@ -83,7 +83,7 @@ static void one_setting_changes_and_the_others_stay(void **state)
     assert_int_equal(adjust(&asking, "retention.ms", 0, "5"), KAFKA_ERROR_NONE);
     assert_int_equal(small_log_topic(&asking.log, "t").retention_ms, 5);
     assert_int_equal(small_log_topic(&asking.log, "t").retention_bytes, 2000);
-    assert_int_equal(small_log_topic(&asking.log, "t").durability, SPOOL_NOTHING);
+    assert_int_equal(small_log_topic(&asking.log, "t").durability, STORE_NOTHING);
     assert_int_equal(adjust(&asking, "retention.bytes", 0, "3000"), KAFKA_ERROR_NONE);
     assert_int_equal(adjust(&asking, "retention.bytes", 1, NULL), KAFKA_ERROR_NONE);
     assert_int_equal(small_log_topic(&asking.log, "t").retention_ms, 5);
@@ -97,16 +97,16 @@ static void one_setting_changes_and_the_others_stay(void **state)
 // Admin clients do not retry a timeout, so the broker waits for room.
 static void a_change_waits_for_room_in_the_journal(void **state)
 {
-    static struct spool_waiter waiters[2000];
+    static struct store_waiter waiters[2000];
     struct asking asking;
     uint32_t count = 0;
     enum error error;
     open_broker(&asking);
-    struct spool_topic same = small_log_topic(&asking.log, "t");
+    struct store_topic same = small_log_topic(&asking.log, "t");
     do {
         assert_true(count < 2000);
         waiters[count].done = small_log_changed;
-        error = spool_change_topic(asking.log.spool, &same, &waiters[count++]);
+        error = store_change_topic(asking.log.store, &same, &waiters[count++]);
     } while (!error);
     assert_int_equal(error, ERROR_FULL);
     assert_int_equal(adjust(&asking, "retention.ms", 0, "5"), KAFKA_ERROR_NONE);
@@ -134,7 +134,7 @@ static int16_t fetch(struct asking *asking, const uint8_t id[16])
 static void a_topic_is_read_by_its_id(void **state)
 {
     struct asking asking;
-    struct spool_topic topic;
+    struct store_topic topic;
     open_broker(&asking);
     topic = small_log_topic(&asking.log, "t");
     assert_int_equal(fetch(&asking, topic.id), KAFKA_ERROR_NONE);
@@ -182,10 +182,10 @@ static void others_have_their_turn_between_searches_by_time(void **state)
     const struct kafka_list_offsets_request request = {.topics = {&topic, 1}};
     struct asking asking;
     open_broker(&asking);
-    struct spool_topic wider = small_log_topic(&asking.log, "t");
-    struct spool_waiter waiter = {.done = small_log_changed};
+    struct store_topic wider = small_log_topic(&asking.log, "t");
+    struct store_waiter waiter = {.done = small_log_changed};
     wider.partitions = 3;
-    assert_int_equal(spool_change_topic(asking.log.spool, &wider, &waiter), ERROR_NONE);
+    assert_int_equal(store_change_topic(asking.log.store, &wider, &waiter), ERROR_NONE);
     small_log_settle(&asking.log);
     const struct broker_exchange first = {
         .user = &user,
@@ -213,10 +213,10 @@ static void a_deleted_topic_is_not_told_by_anothers_name(void **state)
                                                            {.name = span_of("new", 3)}};
     const struct kafka_metadata_request request = {.topics = {topics, 2},
                                                    .allow_auto_topic_creation = true};
-    struct spool_waiter waiters[2] = {{.done = small_log_changed}, {.done = small_log_changed}};
+    struct store_waiter waiters[2] = {{.done = small_log_changed}, {.done = small_log_changed}};
     struct asking asking;
     open_broker(&asking);
-    struct spool_topic other = options;
+    struct store_topic other = options;
     other.name = span_of("u", 1);
     other.partitions = 1;
     asking.exchange = (struct broker_exchange){
@@ -224,8 +224,10 @@ static void a_deleted_topic_is_not_told_by_anothers_name(void **state)
         .request = {.header = {.api = KAFKA_METADATA, .version = 1}, .metadata = &request}};
     broker_ask(asking.broker, &asking.exchange, 0);
     assert_int_equal(asking.exchange.output.piece_count, 0);
-    assert_int_equal(spool_delete_topic(asking.log.spool, topics[0].name, &waiters[0]), ERROR_NONE);
-    assert_int_equal(spool_create_topic(asking.log.spool, &other, &waiters[1]), ERROR_NONE);
+    assert_int_equal(
+        partitions_delete_topic(asking.log.store->partitions, topics[0].name, &waiters[0]),
+        ERROR_NONE);
+    assert_int_equal(store_create_topic(asking.log.store, &other, &waiters[1]), ERROR_NONE);
     small_log_settle(&asking.log);
     assert_int_equal(asking.exchange.output.piece_count, 1);
     const struct iovec *answer = &asking.exchange.output.pieces[0];
@@ -246,13 +248,13 @@ static void retention_does_not_fail_a_search_by_time(void **state)
     small_log_append_value(&asking.log, "x", 1);
     broker_destroy(asking.broker);
     small_log_restart(&asking.log, false);
-    const struct broker_options with = {.spool = asking.log.spool, .timers = &asking.timers};
+    const struct broker_options with = {.store = asking.log.store, .timers = &asking.timers};
     assert_int_equal(broker_create(&with, &asking.broker), ERROR_NONE);
     asking.exchange = (struct broker_exchange){
         .user = &user,
         .request = {.header = {.api = KAFKA_LIST_OFFSETS, .version = 1}, .list_offsets = &request}};
     broker_ask(asking.broker, &asking.exchange, 0);
-    spool_retain(asking.log.spool, 5000);
+    cleaner_retain(asking.log.store->cleaner, 5000);
     small_log_settle(&asking.log);
     const struct iovec *response = asking.exchange.output.pieces;
     assert_int_equal(load_be16((uint8_t *)response->iov_base + response->iov_len - 18), 0);

@@ -3,29 +3,29 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "storage/log/spool_priv.h"
+#include "storage/log/maintenance/cleaner.h"
 #include "tests/storage/small_log.h"
 #include "tests/test.h"
 
 #define DISK_SIZE (4u << 20)
 
-static const struct spool_topic topic = {.name = {(const uint8_t *)"t", 1},
+static const struct store_topic topic = {.name = {(const uint8_t *)"t", 1},
                                          .partitions = 1,
                                          .retention_ms = UINT64_MAX,
                                          .retention_bytes = UINT64_MAX};
 
 // What is appended to it is not flushed.
-static const struct spool_topic unsafe_topic = {.name = {(const uint8_t *)"t", 1},
+static const struct store_topic unsafe_topic = {.name = {(const uint8_t *)"t", 1},
                                                 .partitions = 1,
-                                                .durability = SPOOL_PROCESS_CRASH,
+                                                .durability = STORE_PROCESS_CRASH,
                                                 .retention_ms = UINT64_MAX,
                                                 .retention_bytes = UINT64_MAX};
 
-static void renew_topic(struct small_log *log, const struct spool_topic *options)
+static void renew_topic(struct small_log *log, const struct store_topic *options)
 {
-    struct spool_waiter waiter = {.done = small_log_changed};
+    struct store_waiter waiter = {.done = small_log_changed};
     small_log_delete_topic(log, options->name);
-    assert_int_equal(spool_create_topic(log->spool, options, &waiter), ERROR_NONE);
+    assert_int_equal(store_create_topic(log->store, options, &waiter), ERROR_NONE);
     small_log_settle(log);
 }
 
@@ -40,7 +40,7 @@ static void check(struct small_log *log, uint32_t number)
 {
     char text[32];
     size_t size = (size_t)snprintf(text, sizeof(text), "record %u", number);
-    struct spool_read read = {.count = 0};
+    struct store_read read = {.count = 0};
     struct record_reader reader;
     struct record record;
     struct batch batch;
@@ -52,7 +52,7 @@ static void check(struct small_log *log, uint32_t number)
     assert_int_equal(record_next(&reader, &record), ERROR_NONE);
     assert_int_equal(record.value.size, size);
     assert_memory_equal(record.value.data, text, size);
-    spool_read_end(&read);
+    partition_read_end(&read);
 }
 
 static void a_deleted_topic_does_not_come_back_in_a_new_one(void **state)
@@ -75,7 +75,7 @@ static void lose_segments(struct disk *disk)
 {
     for (uint64_t i = 0; i < disk->cache_count; i++) {
         struct disk_write *write = &disk->cache[i];
-        if (write->size < SPOOL_SMALL_MAX)
+        if (write->size < STORE_SMALL_MAX)
             memcpy(disk->stable + write->offset, write->bytes, write->size);
         write->size = 0;
     }
@@ -83,7 +83,7 @@ static void lose_segments(struct disk *disk)
 
 static void append_large(struct small_log *log, uint8_t content)
 {
-    static uint8_t value[SPOOL_SMALL_MAX];
+    static uint8_t value[STORE_SMALL_MAX];
     memset(value, content, sizeof(value));
     small_log_append_value(log, value, sizeof(value));
 }
@@ -99,7 +99,7 @@ static void what_did_not_get_to_its_segment_is_not_what_was_there_before(void **
         }
         lose_segments(log.disk);
         small_log_restart(&log, true);
-        assert_int_equal(spool_offsets(small_log_partition(&log)).next, 0);
+        assert_int_equal(partition_offsets(small_log_partition(&log)).next, 0);
         small_log_close(&log);
     }
 }
@@ -125,16 +125,16 @@ static void append_of(struct small_log *log, uint8_t owner)
 // Returns how many there are.
 static uint32_t check_all_of(struct small_log *log, uint8_t owner)
 {
-    struct spool_offsets offsets = spool_offsets(small_log_partition(log));
+    struct store_offsets offsets = partition_offsets(small_log_partition(log));
     uint32_t count = 0;
     for (uint64_t offset = offsets.first; offset < offsets.next;) {
-        struct spool_read read = {.count = 0};
+        struct store_read read = {.count = 0};
         small_log_read(log, offset, 1, &read);
         if (read.count == 0)
             break;
         assert_int_equal(read.pieces[0].data[read.pieces[0].size - 2], owner);
         offset = batch_next_offset_at(read.pieces[0].data);
-        spool_read_end(&read);
+        partition_read_end(&read);
         count++;
     }
     return count;
@@ -142,7 +142,7 @@ static uint32_t check_all_of(struct small_log *log, uint8_t owner)
 
 static void fill_all_segments(struct small_log *log)
 {
-    for (uint32_t i = 0; i < log->spool->layout.segment_count; i++) {
+    for (uint32_t i = 0; i < log->store->journal->layout.segment_count; i++) {
         renew_topic(log, &topic);
         for (uint32_t k = 0; k < 3; k++)
             append_of(log, 1);
@@ -158,8 +158,8 @@ static uint32_t lose_first_frame(uint32_t count, bool segments_are_written)
     struct small_log log;
     small_log_open(&log, DISK_SIZE, &topic);
     fill_all_segments(&log);
-    const struct superblock *layout = &log.spool->layout;
-    uint64_t frame = journal_offset(layout) + log.spool->journal.position % layout->journal_size;
+    const struct superblock *layout = &log.store->journal->layout;
+    uint64_t frame = journal_offset(layout) + log.store->journal->position % layout->journal_size;
     struct device_calls calls = *log.disk->device.calls;
     usual = log.disk->device.calls;
     calls.write = write_journal_only;
@@ -170,7 +170,7 @@ static uint32_t lose_first_frame(uint32_t count, bool segments_are_written)
     log.disk->device.calls = usual;
     disk_rot(log.disk, frame + 100);
     small_log_restart(&log, !segments_are_written);
-    assert_true(spool_figures(log.spool)->journal_rotten > 0);
+    assert_true(store_figures(log.store)->journal_rotten > 0);
     uint32_t left = check_all_of(&log, 2);
     small_log_close(&log);
     return left;
@@ -195,18 +195,18 @@ static struct disk_operation hold_read(struct disk *disk)
 }
 
 struct reading {
-    struct spool_read read; // first
-    struct spool_find find;
+    struct store_read read; // first
+    struct store_find find;
     uint32_t ended;
 };
 
-static void not_there(struct spool_read *read, enum error error)
+static void not_there(struct store_read *read, enum error error)
 {
     assert_int_equal(error, ERROR_NOT_FOUND);
     ((struct reading *)read)->ended++;
 }
 
-static void not_found(struct spool_find *find, enum error error)
+static void not_found(struct store_find *find, enum error error)
 {
     assert_int_equal(error, ERROR_NOT_FOUND);
     ((struct reading *)((uint8_t *)find - offsetof(struct reading, find)))->ended++;
@@ -221,9 +221,9 @@ static void who_reads_a_deleted_topic_gets_nothing_of_a_new_one(void **state)
     append(&log, 1);
     small_log_restart(&log, false);
     struct partition *partition = small_log_partition(&log);
-    assert_false(spool_read(log.spool, partition, 0, 4096, &reading.read, &error));
+    assert_false(partition_read(log.store->partitions, partition, 0, 4096, &reading.read, &error));
     struct disk_operation held = hold_read(log.disk);
-    assert_false(spool_find_time(log.spool, partition, 0, &reading.find, &error));
+    assert_false(partition_find_time(log.store->partitions, partition, 0, &reading.find, &error));
     struct disk_operation other = hold_read(log.disk);
     renew_topic(&log, &topic);
     assert_ptr_equal(small_log_partition(&log), partition);

@@ -240,14 +240,15 @@ static void a_refused_request_changes_nothing(void **state)
     user.groups = only('r', everything);
     ask_about_offsets(rig, KAFKA_OFFSET_COMMIT, t, g);
     assert_int_equal(broker_figures(rig->broker).groups, 0);
-    assert_int_equal(spool_offsets(spool_partition(rig->log.spool, t, 0)).next, 0);
+    assert_int_equal(partition_offsets(partitions_find(rig->log.store->partitions, t, 0)).next, 0);
     for (const char *right = "wa"; *right; right++) {
         user.topics = only(*right, everything);
         int16_t error = ASK(METADATA, metadata, 12, .allow_auto_topic_creation = true,
                             .topics = ONE(metadata_request_topic, .name = fresh))
                             ->topics.items->error_code;
         assert_int_equal(error, *right == 'a' ? 0 : KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED);
-        assert_int_equal(spool_find_topic(rig->log.spool, fresh) != NULL, *right == 'a');
+        assert_int_equal(partitions_find_topic(rig->log.store->partitions, fresh) != NULL,
+                         *right == 'a');
     }
 }
 
@@ -307,10 +308,10 @@ static void the_broker_and_the_offsets_topic_need_rights_on_everything(void **st
         log_in(state, (struct config_log_user){.topics = only('r', everything)});
     assert_int_equal(ASK(INIT_PRODUCER_ID, init_producer_id, 4, .producer_id = -1)->error_code,
                      denied);
-    assert_int_equal(ask_about_topic(rig, KAFKA_FETCH, span_of_string(SPOOL_OFFSETS_TOPIC)),
+    assert_int_equal(ask_about_topic(rig, KAFKA_FETCH, span_of_string(STORE_OFFSETS_TOPIC)),
                      KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED);
     user.groups = only('r', everything);
-    assert_int_equal(ask_about_topic(rig, KAFKA_FETCH, span_of_string(SPOOL_OFFSETS_TOPIC)),
+    assert_int_equal(ask_about_topic(rig, KAFKA_FETCH, span_of_string(STORE_OFFSETS_TOPIC)),
                      KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION);
     for (int all = 0; all <= 1; all++) {
         user.topics = only('a', all ? everything : prefix);

@@ -6,7 +6,7 @@
 #include "base/bytes/byteorder.h"
 #include "base/hash/crc32c.h"
 #include "storage/kafka/broker.h"
-#include "storage/log/spool_priv.h"
+#include "storage/log/maintenance/cleaner.h"
 #include "storage/record/batch_builder.h"
 #include "tests/storage/small_log.h"
 #include "tests/test.h"
@@ -32,7 +32,7 @@ static struct span make_batch(uint32_t size)
     return bytes;
 }
 
-static void appended(struct spool_append *append, enum error error)
+static void appended(struct store_append *append, enum error error)
 {
     assert_int_equal(error, ERROR_NONE);
     free(append);
@@ -40,7 +40,7 @@ static void appended(struct spool_append *append, enum error error)
 
 static enum error append_to(struct small_log *log, struct partition *partition, uint32_t size)
 {
-    struct spool_append *append = calloc(1, sizeof(*append));
+    struct store_append *append = calloc(1, sizeof(*append));
     append->done = appended;
     enum error error = small_log_start_append(log, partition, make_batch(size), append);
     if (error)
@@ -57,7 +57,7 @@ static enum error append(struct small_log *log, uint32_t size)
 static bool hold_snapshot(struct small_log *log, struct disk_operation *held)
 {
     struct disk *disk = log->disk;
-    const struct superblock *layout = &log->spool->layout;
+    const struct superblock *layout = &log->store->journal->layout;
     for (uint32_t i = 0; i < disk->waiting_count; i++) {
         struct disk_operation *one = &disk->waiting[i];
         if (one->act != DISK_WRITE || one->offset < snapshot_offset(layout, 0) ||
@@ -79,7 +79,7 @@ static void a_slow_snapshot_does_not_stop_the_journal(void **state)
     small_log_restart(&log, false);
     for (uint32_t i = 0; i < 200; i++) {
         append(&log, VALUE_SIZE);
-        spool_submit(log.spool);
+        store_submit(log.store);
         do
             holds = holds || hold_snapshot(&log, &held);
         while (disk_step(log.disk));
@@ -99,44 +99,44 @@ static void a_slow_snapshot_does_not_stop_the_journal(void **state)
 static void nobody_waits_for_more_memory_than_there_is(void **state)
 {
     struct small_log log = {.disk = disk_create(DISK_SIZE, 1)};
-    struct spool_options options = {
+    struct store_options options = {
         .memory = 2u << 20, .journal_size = 512u << 10, .segment_size = 4u << 20};
-    struct spool_topic topic = small_log_forever;
-    struct spool_waiter waiter = {.done = small_log_changed};
+    struct store_topic topic = small_log_forever;
+    struct store_waiter waiter = {.done = small_log_changed};
     char why[ERRBUF_SIZE];
-    assert_int_equal(spool_open(&log.disk->device, &options, &log.spool, why), ERROR_NONE);
+    assert_int_equal(store_open(&log.disk->device, &options, &log.store, why), ERROR_NONE);
     topic.name = span_of("t", 1);
     topic.partitions = 1;
-    assert_int_equal(spool_create_topic(log.spool, &topic, &waiter), ERROR_NONE);
+    assert_int_equal(store_create_topic(log.store, &topic, &waiter), ERROR_NONE);
     for (uint32_t i = 0; i < 120; i++) {
         small_log_settle(&log);
         assert_int_equal(append(&log, VALUE_SIZE), ERROR_NONE);
     }
     small_log_settle(&log);
-    struct spool_read read = {.count = 0};
+    struct store_read read = {.count = 0};
     small_log_read(&log, 0, INT32_MAX, &read);
     assert_true(read.count > 0);
-    spool_read_end(&read);
+    partition_read_end(&read);
     assert_int_equal(append(&log, BATCH_MAX), ERROR_TOO_LARGE);
     small_log_close(&log);
 }
 
 static void what_is_kept_for_ever_does_not_become_too_old(void **state)
 {
-    struct spool_topic compacted = {
+    struct store_topic compacted = {
         .retention_ms = 1000, .retention_bytes = UINT64_MAX, .compacted = true};
     struct small_log log;
     small_log_open(&log, DISK_SIZE, &compacted);
     assert_int_equal(append(&log, VALUE_SIZE), ERROR_NONE);
     for (uint32_t i = 0; i < 3; i++) {
         small_log_settle(&log);
-        spool_retain(log.spool, 1000000);
+        cleaner_retain(log.store->cleaner, 1000000);
     }
-    assert_int_equal(spool_offsets(small_log_partition(&log)).first, 0);
+    assert_int_equal(partition_offsets(small_log_partition(&log)).first, 0);
     small_log_close(&log);
 }
 
-static void not_found(struct spool_find *find, enum error error)
+static void not_found(struct store_find *find, enum error error)
 {
     fail();
 }
@@ -144,28 +144,29 @@ static void not_found(struct spool_find *find, enum error error)
 // Its time can be asked for, but is not waited for.
 static void what_is_dated_ahead_is_as_old_as_it_is_here(void **state)
 {
-    const struct spool_topic brief = {.retention_ms = 1000, .retention_bytes = UINT64_MAX};
+    const struct store_topic brief = {.retention_ms = 1000, .retention_bytes = UINT64_MAX};
     const int64_t year_ms = INT64_C(365) * 24 * 3600 * 1000;
     struct record record = {.timestamp_ms = year_ms, .value = span_of("v", 1)};
-    struct spool_find find = {.done = not_found};
+    struct store_find find = {.done = not_found};
     struct small_log log;
     enum error error;
     small_log_open(&log, DISK_SIZE, &brief);
     small_log_append(&log, &record, 1, COMPRESSION_NONE);
-    assert_true(spool_find_time(log.spool, small_log_partition(&log), 2000, &find, &error));
+    assert_true(
+        partition_find_time(log.store->partitions, small_log_partition(&log), 2000, &find, &error));
     assert_int_equal(find.timestamp_ms, year_ms);
-    spool_retain(log.spool, 2000); // has it written to its segment
+    cleaner_retain(log.store->cleaner, 2000); // has it written to its segment
     small_log_settle(&log);
-    spool_retain(log.spool, 2000);
-    assert_int_equal(spool_offsets(small_log_partition(&log)).first, 1);
+    cleaner_retain(log.store->cleaner, 2000);
+    assert_int_equal(partition_offsets(small_log_partition(&log)).first, 1);
     small_log_close(&log);
 }
 
 static void a_slow_reader_does_not_hold_back_retention(void **state)
 {
-    const struct spool_topic small = {.retention_ms = UINT64_MAX, .retention_bytes = 1};
+    const struct store_topic small = {.retention_ms = UINT64_MAX, .retention_bytes = 1};
     struct small_log log;
-    struct spool_read read = {.count = 0};
+    struct store_read read = {.count = 0};
     small_log_open(&log, DISK_SIZE, &small);
     for (uint32_t i = 0; i < 5; i++) {
         assert_int_equal(append(&log, 100000), ERROR_NONE);
@@ -173,15 +174,15 @@ static void a_slow_reader_does_not_hold_back_retention(void **state)
     }
     small_log_read(&log, 0, 1000, &read);
     uint32_t sum = crc32c(0, read.pieces[0]);
-    spool_retain(log.spool, 1);
+    cleaner_retain(log.store->cleaner, 1);
     assert_int_equal(small_log_partition(&log)->segment_count, 1);
     for (uint32_t i = 0; i < 100; i++) {
         assert_int_equal(append(&log, 100000), ERROR_NONE);
         small_log_settle(&log);
-        spool_retain(log.spool, 1);
+        cleaner_retain(log.store->cleaner, 1);
     }
     assert_int_equal(crc32c(0, read.pieces[0]), sum);
-    spool_read_end(&read);
+    partition_read_end(&read);
     small_log_close(&log);
 }
 
@@ -212,7 +213,7 @@ static void open_broker(struct asking *asking)
     *asking = (struct asking){.exchange.user = &user};
     small_log_open(&asking->log, DISK_SIZE, &small_log_forever);
     timer_wheel_init(&asking->timers, 1000000, 0);
-    const struct broker_options options = {.spool = asking->log.spool, .timers = &asking->timers};
+    const struct broker_options options = {.store = asking->log.store, .timers = &asking->timers};
     assert_int_equal(broker_create(&options, &asking->broker), ERROR_NONE);
 }
 
@@ -228,8 +229,8 @@ static void take_memory(struct asking *asking)
 {
     uint8_t *memory;
     for (uint32_t size = 256u << 10; size >= DEVICE_BLOCK; size /= 2)
-        while (
-            (asking->taken[asking->taken_count] = spool_reserve(asking->log.spool, size, &memory)))
+        while ((asking->taken[asking->taken_count] =
+                    partitions_reserve(asking->log.store->partitions, size, &memory)))
             asking->taken_count++;
     small_log_settle(&asking->log);
 }
@@ -237,7 +238,7 @@ static void take_memory(struct asking *asking)
 static void give_memory_back(struct asking *asking)
 {
     while (asking->taken_count > 0)
-        spool_release(asking->taken[--asking->taken_count]);
+        partitions_release(asking->taken[--asking->taken_count]);
 }
 
 static void produce(struct asking *asking)
@@ -273,7 +274,7 @@ static void a_producer_waits_until_memory_is_given_back(void **state)
     small_log_settle(&asking.log);
     assert_int_equal(asking.answers, 0);
     give_memory_back(&asking);
-    spool_retain(asking.log.spool, 1);
+    cleaner_retain(asking.log.store->cleaner, 1);
     small_log_settle(&asking.log);
     assert_int_equal(asking.answers, 1);
     assert_int_equal(error_of_produce(&asking), KAFKA_ERROR_NONE);
@@ -287,7 +288,7 @@ static void a_producer_is_told_that_there_is_no_room(void **state)
     take_memory(&asking);
     produce(&asking);
     timer_wheel_advance(&asking.timers, 6000000000, NULL);
-    spool_retain(asking.log.spool, 1);
+    cleaner_retain(asking.log.store->cleaner, 1);
     assert_int_equal(asking.answers, 1);
     assert_int_equal(error_of_produce(&asking), KAFKA_ERROR_REQUEST_TIMED_OUT);
     give_memory_back(&asking);
@@ -300,7 +301,7 @@ static void who_waits_for_records_hears_of_the_end_of_their_topic(void **state)
     struct kafka_fetch_request_topic topic = {.name = span_of("t", 1)};
     struct kafka_fetch_request request = {
         .max_wait_ms = 1000000, .min_bytes = 1, .max_bytes = 1000};
-    struct spool_waiter waiter = {.done = small_log_changed};
+    struct store_waiter waiter = {.done = small_log_changed};
     struct asking asking;
     topic.partitions.items = &partition;
     topic.partitions.count = 1;
@@ -311,7 +312,8 @@ static void who_waits_for_records_hears_of_the_end_of_their_topic(void **state)
         (struct kafka_request){.header = {.api = KAFKA_FETCH, .version = 11}, .fetch = &request};
     broker_ask(asking.broker, &asking.exchange, 0);
     assert_int_equal(asking.answers, 0);
-    assert_int_equal(spool_delete_topic(asking.log.spool, topic.name, &waiter), ERROR_NONE);
+    assert_int_equal(partitions_delete_topic(asking.log.store->partitions, topic.name, &waiter),
+                     ERROR_NONE);
     assert_int_equal(asking.answers, 1);
     close_broker(&asking);
 }
@@ -322,18 +324,18 @@ static void fetch_two(struct asking *asking, int32_t min_bytes)
     static const struct kafka_fetch_request_partition partition = {.max_bytes = 1000000};
     static struct kafka_fetch_request_topic topics[2];
     static struct kafka_fetch_request request;
-    struct spool_topic empty = small_log_forever;
-    struct spool_waiter waiter = {.done = small_log_changed};
+    struct store_topic empty = small_log_forever;
+    struct store_waiter waiter = {.done = small_log_changed};
     open_broker(asking);
     append(&asking->log, VALUE_SIZE);
     small_log_settle(&asking->log);
     broker_destroy(asking->broker);
     small_log_restart(&asking->log, false);
-    const struct broker_options options = {.spool = asking->log.spool, .timers = &asking->timers};
+    const struct broker_options options = {.store = asking->log.store, .timers = &asking->timers};
     assert_int_equal(broker_create(&options, &asking->broker), ERROR_NONE);
     empty.name = span_of("u", 1);
     empty.partitions = 1;
-    assert_int_equal(spool_create_topic(asking->log.spool, &empty, &waiter), ERROR_NONE);
+    assert_int_equal(store_create_topic(asking->log.store, &empty, &waiter), ERROR_NONE);
     small_log_settle(&asking->log);
     for (uint32_t i = 0; i < 2; i++) {
         topics[i].name = span_of(i == 0 ? "u" : "t", 1);
@@ -352,9 +354,11 @@ static void fetch_two(struct asking *asking, int32_t min_bytes)
 static void who_reads_hears_of_the_end_of_a_topic(void **state)
 {
     struct asking asking;
-    struct spool_waiter waiter = {.done = small_log_changed};
+    struct store_waiter waiter = {.done = small_log_changed};
     fetch_two(&asking, 1000000);
-    assert_int_equal(spool_delete_topic(asking.log.spool, span_of("u", 1), &waiter), ERROR_NONE);
+    assert_int_equal(
+        partitions_delete_topic(asking.log.store->partitions, span_of("u", 1), &waiter),
+        ERROR_NONE);
     small_log_settle(&asking.log);
     assert_int_equal(asking.answers, 1);
     close_broker(&asking);
@@ -376,14 +380,16 @@ static void only_what_was_appended_to_is_looked_at_again(void **state)
     small_log_settle(log);
     uint64_t reads = log->disk->reads;
     for (uint32_t i = 0; i < 4; i++) {
-        assert_int_equal(append_to(log, spool_partition(log->spool, span_of("u", 1), 0), 1000),
-                         ERROR_NONE);
+        assert_int_equal(
+            append_to(log, partitions_find(log->store->partitions, span_of("u", 1), 0), 1000),
+            ERROR_NONE);
         small_log_settle(log);
         assert_int_equal(log->disk->reads, reads);
         assert_int_equal(asking.answers, 0);
     }
-    assert_int_equal(append_to(log, spool_partition(log->spool, span_of("u", 1), 0), 1000),
-                     ERROR_NONE);
+    assert_int_equal(
+        append_to(log, partitions_find(log->store->partitions, span_of("u", 1), 0), 1000),
+        ERROR_NONE);
     small_log_settle(log);
     assert_int_equal(asking.answers, 1);
     assert_true(answer_size(&asking) > VALUE_SIZE + 5000);
@@ -432,25 +438,26 @@ static void who_asks_for_all_leaves_some_to_others(void **state)
     const struct kafka_fetch_request_topic topic = {.name = span_of("u", 1),
                                                     .partitions = {partitions, PARTITIONS}};
     const struct kafka_fetch_request request = {.max_bytes = INT32_MAX, .topics = {&topic, 1}};
-    struct spool_topic wide = small_log_forever;
-    struct spool_waiter waiter = {.done = small_log_changed};
+    struct store_topic wide = small_log_forever;
+    struct store_waiter waiter = {.done = small_log_changed};
     struct asking slow[2];
     struct small_log *log = &slow[0].log;
     open_broker(&slow[0]);
     wide.name = topic.name;
     wide.partitions = PARTITIONS;
-    assert_int_equal(spool_create_topic(log->spool, &wide, &waiter), ERROR_NONE);
+    assert_int_equal(store_create_topic(log->store, &wide, &waiter), ERROR_NONE);
     for (uint32_t i = 0; i < PARTITIONS; i++) {
         partitions[i] = (struct kafka_fetch_request_partition){.index = (int32_t)i,
                                                                .max_bytes = BIG_SIZE + 1000};
         small_log_settle(log);
-        assert_int_equal(append_to(log, spool_partition(log->spool, wide.name, i), BIG_SIZE),
-                         ERROR_NONE);
+        assert_int_equal(
+            append_to(log, partitions_find(log->store->partitions, wide.name, i), BIG_SIZE),
+            ERROR_NONE);
     }
     small_log_settle(log);
     broker_destroy(slow[0].broker);
     small_log_restart(log, false);
-    const struct broker_options options = {.spool = log->spool, .timers = &slow[0].timers};
+    const struct broker_options options = {.store = log->store, .timers = &slow[0].timers};
     assert_int_equal(broker_create(&options, &slow[0].broker), ERROR_NONE);
     for (uint32_t i = 0; i < 2; i++) {
         slow[i].exchange = (struct broker_exchange){
@@ -467,14 +474,14 @@ static void who_asks_for_all_leaves_some_to_others(void **state)
 // Large batches hardly move the journal on, so that is in no hurry to be rid of a small one.
 static void a_small_batch_does_not_hold_back_retention(void **state)
 {
-    const struct spool_topic small = {.retention_ms = UINT64_MAX, .retention_bytes = 1};
+    const struct store_topic small = {.retention_ms = UINT64_MAX, .retention_bytes = 1};
     struct small_log log;
     small_log_open(&log, 4u << 20, &small);
     assert_int_equal(append(&log, 5), ERROR_NONE);
     for (uint32_t i = 0; i < 40; i++) {
         assert_int_equal(append(&log, BIG_SIZE), ERROR_NONE);
         small_log_settle(&log);
-        spool_retain(log.spool, 1);
+        cleaner_retain(log.store->cleaner, 1);
     }
     small_log_close(&log);
 }

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "storage/log/check.h"
-#include "storage/log/spool_priv.h"
+#include "storage/log/maintenance/cleaner.h"
 #include "tests/storage/small_log.h"
 #include "tests/test.h"
 
@@ -27,23 +27,23 @@ static void fill(struct small_log *log)
 // Changes a byte of the batch that has the offset, in its segment, which is the last place of all.
 static void rot(struct small_log *log, uint64_t offset, uint32_t byte)
 {
-    struct spool_read read;
+    struct store_read read;
     const uint8_t *at = log->disk->blocks, *end = at + DISK_SIZE, *found = NULL;
     small_log_read(log, offset, 1, &read);
     for (; (at = memmem(at, (size_t)(end - at), read.pieces[0].data, 500)); at++)
         found = at;
-    spool_read_end(&read);
+    partition_read_end(&read);
     assert_non_null(found);
     disk_rot(log->disk, (uint64_t)(found - log->disk->blocks) + byte);
 }
 
 static void scrub_round(struct small_log *log, uint64_t *now_ms)
 {
-    uint64_t begun = spool_figures(log->spool)->scrubbed, begun_ms = *now_ms;
-    while (spool_figures(log->spool)->scrubbed - begun < 4 * BATCHES * 1000) {
-        spool_scrub(log->spool, *now_ms += 10);
+    uint64_t begun = store_figures(log->store)->scrubbed, begun_ms = *now_ms;
+    while (store_figures(log->store)->scrubbed - begun < 4 * BATCHES * 1000) {
+        cleaner_scrub(log->store->cleaner, *now_ms += 10);
         small_log_settle(log);
-        assert_int_equal(log->spool->failed, ERROR_NONE);
+        assert_int_equal(log->store->journal->failed, ERROR_NONE);
     }
     assert_true(*now_ms - begun_ms > 3000); // at this rate
 }
@@ -54,16 +54,16 @@ static void the_scrub_tells_rot_once(void **state)
     uint64_t now_ms = 1000;
     small_log_open(&log, DISK_SIZE, &small_log_forever);
     fill(&log);
-    log.spool->scrub.rate = RATE;
+    log.store->cleaner->scrub.rate = RATE;
     scrub_round(&log, &now_ms);
-    assert_int_equal(spool_figures(log.spool)->scrub_rotten, 0);
+    assert_int_equal(store_figures(log.store)->scrub_rotten, 0);
     rot(&log, 10, 200);
     rot(&log, 300, 7); // its offset
     scrub_round(&log, &now_ms);
-    uint64_t rotten = spool_figures(log.spool)->scrub_rotten;
+    uint64_t rotten = store_figures(log.store)->scrub_rotten;
     assert_true(rotten > 1000 && rotten < 2000);
     scrub_round(&log, &now_ms);
-    assert_int_equal(spool_figures(log.spool)->scrub_rotten, rotten);
+    assert_int_equal(store_figures(log.store)->scrub_rotten, rotten);
     small_log_close(&log);
 }
 
@@ -73,7 +73,7 @@ static void a_verification_reads_what_is_in_memory_from_the_disk(void **state)
     small_log_open(&log, DISK_SIZE, &small_log_forever);
     assert_int_equal(small_log_verify(&log)->checked, 0);
     fill(&log);
-    const struct spool_verification *found = small_log_verify(&log);
+    const struct store_verification *found = small_log_verify(&log);
     assert_int_equal(found->rot_count, 0);
     assert_true(found->size >= BATCHES * 1000 && found->checked == found->size);
     rot(&log, 10, 200);
@@ -88,7 +88,7 @@ static void a_verification_reads_what_is_in_memory_from_the_disk(void **state)
     assert_int_equal(found->rots[1].next_offset, 301);
     assert_int_equal(found->rots[2].first_offset, BATCHES - 1);
     assert_int_equal(found->rots[2].next_offset, BATCHES);
-    assert_int_equal(spool_verify(log.spool, span_of("u", 1)), ERROR_NOT_FOUND);
+    assert_int_equal(cleaner_verify(log.store->cleaner, span_of("u", 1)), ERROR_NOT_FOUND);
     small_log_close(&log);
 }
 
@@ -96,19 +96,19 @@ static void a_verification_reads_what_is_in_memory_from_the_disk(void **state)
 // A slow consumer has them in memory for long.
 static void records_that_are_being_sent_are_verified(void **state)
 {
-    static const uint8_t value[SPOOL_SMALL_MAX];
+    static const uint8_t value[STORE_SMALL_MAX];
     struct record record = {.value = span_of(value, sizeof(value))};
     struct small_log log;
-    struct spool_read read;
+    struct store_read read;
     small_log_open(&log, DISK_SIZE, &small_log_forever);
     small_log_append(&log, &record, 1, COMPRESSION_NONE);
     small_log_read(&log, 0, 1, &read);
-    assert_int_equal(spool_verify(log.spool, span_of("t", 1)), ERROR_NONE);
-    spool_verification(log.spool);
+    assert_int_equal(cleaner_verify(log.store->cleaner, span_of("t", 1)), ERROR_NONE);
+    cleaner_verification(log.store->cleaner);
     small_log_settle(&log);
-    assert_true(spool_verification(log.spool)->done);
-    assert_true(spool_verification(log.spool)->checked > sizeof(value));
-    spool_read_end(&read);
+    assert_true(cleaner_verification(log.store->cleaner)->done);
+    assert_true(cleaner_verification(log.store->cleaner)->checked > sizeof(value));
+    partition_read_end(&read);
     small_log_close(&log);
 }
 
@@ -121,16 +121,17 @@ static void records_that_never_came_to_the_disk_are_missed(void **state)
     small_log_verify(&log);
     const struct partition *partition = small_log_partition(&log);
     uint32_t number = partition_segment(partition, 1);
-    const struct segment *segment = &log.spool->directory.segments[number];
-    memset(log.disk->blocks + segment_offset(&log.spool->layout, number), 0, segment->used);
-    const struct spool_verification *found = small_log_verify(&log);
+    const struct segment *segment = &log.store->partitions->directory.segments[number];
+    memset(log.disk->blocks + segment_offset(&log.store->journal->layout, number), 0,
+           segment->used);
+    const struct store_verification *found = small_log_verify(&log);
     assert_int_equal(found->rot_count, 1);
     assert_int_equal(found->rots[0].size, 0);
     assert_int_equal(found->rots[0].first_offset, segment->first_offset);
     assert_int_equal(found->rots[0].next_offset, segment->next_offset);
-    log.spool->scrub.rate = RATE;
+    log.store->cleaner->scrub.rate = RATE;
     scrub_round(&log, &now_ms);
-    assert_int_equal(log.spool->scrub.told_next, 1);
+    assert_int_equal(log.store->cleaner->scrub.told_next, 1);
     small_log_close(&log);
 }
 
@@ -145,11 +146,11 @@ static void what_cannot_be_read_is_rot_and_the_log_goes_on(void **state)
     small_log_verify(&log);
     uint32_t number = partition_segment(small_log_partition(&log), 1);
     log.disk->unreadable_size = DISK_SECTOR;
-    log.disk->unreadable = segment_offset(&log.spool->layout, number) + 10 * DEVICE_BLOCK;
+    log.disk->unreadable = segment_offset(&log.store->journal->layout, number) + 10 * DEVICE_BLOCK;
     assert_true(small_log_verify(&log)->rot_count > 0);
-    log.spool->scrub.rate = RATE;
+    log.store->cleaner->scrub.rate = RATE;
     scrub_round(&log, &now_ms);
-    assert_true(spool_figures(log.spool)->scrub_rotten > 0);
+    assert_true(store_figures(log.store)->scrub_rotten > 0);
     disk_restart(log.disk, false);
     assert_int_equal(health_check(&log.disk->device, &health, why), ERROR_NONE);
     assert_int_equal(health->rot_count, 1);

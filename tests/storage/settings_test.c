@@ -1,7 +1,7 @@
 // What a topic's settings do to its records over time.
 #include <string.h>
 
-#include "storage/log/spool_priv.h"
+#include "storage/log/maintenance/cleaner.h"
 #include "storage/record/batch_builder.h"
 #include "tests/storage/small_log.h"
 #include "tests/test.h"
@@ -10,12 +10,12 @@
 #define LARGE     100000u // bytes: two such values fill a segment
 #define NEVER     UINT64_MAX
 
-static void change(struct small_log *log, struct spool_topic options)
+static void change(struct small_log *log, struct store_topic options)
 {
-    struct spool_waiter waiter = {.done = small_log_changed};
+    struct store_waiter waiter = {.done = small_log_changed};
     options.name = span_of("t", 1);
     options.partitions = 1;
-    assert_int_equal(spool_change_topic(log->spool, &options, &waiter), ERROR_NONE);
+    assert_int_equal(store_change_topic(log->store, &options, &waiter), ERROR_NONE);
     small_log_settle(log);
 }
 
@@ -32,10 +32,10 @@ static void append(struct small_log *log, int64_t time_ms, uint32_t key, uint32_
 static void maintain(struct small_log *log, uint64_t now_ms)
 {
     for (uint32_t i = 0; i < 2; i++) { // the first round may have to write records out of memory
-        spool_retain(log->spool, now_ms);
+        cleaner_retain(log->store->cleaner, now_ms);
         small_log_settle(log);
     }
-    for (uint32_t i = 0; spool_compact(log->spool, now_ms, 256u << 10); i++) {
+    for (uint32_t i = 0; cleaner_compact(log->store->cleaner, now_ms, 256u << 10); i++) {
         assert_true(i < 1000);
         small_log_settle(log);
     }
@@ -43,18 +43,18 @@ static void maintain(struct small_log *log, uint64_t now_ms)
 
 static bool has_offset(struct small_log *log, uint64_t offset)
 {
-    struct spool_read read = {.count = 0};
-    if (offset < spool_offsets(small_log_partition(log)).first)
+    struct store_read read = {.count = 0};
+    if (offset < partition_offsets(small_log_partition(log)).first)
         return false;
     small_log_read(log, offset, 1, &read);
     bool found = read.count > 0 && batch_next_offset_at(read.pieces[0].data) == offset + 1;
-    spool_read_end(&read);
+    partition_read_end(&read);
     return found;
 }
 
 static void settings_survive_restarts_and_changes(void **state)
 {
-    const struct spool_topic options = {.expires = true,
+    const struct store_topic options = {.expires = true,
                                         .batch_size_max = 1000,
                                         .dirty_ppm = 1,
                                         .segment_ms = 2,
@@ -66,7 +66,7 @@ static void settings_survive_restarts_and_changes(void **state)
     change(&log, small_log_topic(&log, "t"));
     for (uint32_t i = 0; i < 2; i++) { // from the journal, then from a snapshot
         small_log_restart(&log, true);
-        struct spool_topic found = small_log_topic(&log, "t");
+        struct store_topic found = small_log_topic(&log, "t");
         assert_true(found.expires && found.batch_size_max == 1000 && found.dirty_ppm == 1);
         assert_true(found.segment_ms == 2 && found.compaction_lag_min_ms == 3);
         assert_int_equal(found.compaction_lag_max_ms, 4);
@@ -75,7 +75,7 @@ static void settings_survive_restarts_and_changes(void **state)
     const struct record record = {.value = span_of(log.packed, 1000)};
     memset(log.packed, 0, 1000);
     assert_int_equal(small_log_try_append(&log, &record), ERROR_TOO_LARGE);
-    change(&log, (struct spool_topic){.compacted = true});
+    change(&log, (struct store_topic){.compacted = true});
     small_log_restart(&log, true);
     assert_true(small_log_topic(&log, "t").segment_ms == 0 &&
                 small_log_topic(&log, "t").settings.size == 0);
@@ -91,7 +91,7 @@ static void a_slow_topic_does_not_outlive_its_retention(void **state)
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct small_log log;
         small_log_open(&log, DISK_SIZE,
-                       &(struct spool_topic){.retention_ms = 20000,
+                       &(struct store_topic){.retention_ms = 20000,
                                              .retention_bytes = NEVER,
                                              .compacted = cases[i].compacted,
                                              .expires = cases[i].compacted,
@@ -107,7 +107,7 @@ static void a_slow_topic_does_not_outlive_its_retention(void **state)
                 small_log_restart(&log, true);
         }
         maintain(&log, 200000);
-        assert_int_equal(spool_offsets(small_log_partition(&log)).first, 100);
+        assert_int_equal(partition_offsets(small_log_partition(&log)).first, 100);
         small_log_close(&log);
     }
 }
@@ -115,7 +115,7 @@ static void a_slow_topic_does_not_outlive_its_retention(void **state)
 static void rolling_does_not_fill_the_log(void **state)
 {
     const struct {
-        struct spool_topic options;
+        struct store_topic options;
         uint64_t disk_size;
         uint32_t segments;
     } cases[] = {
@@ -137,7 +137,7 @@ static void young_records_are_not_compacted(void **state)
 {
     struct small_log log;
     small_log_open(&log, DISK_SIZE,
-                   &(struct spool_topic){.compacted = true, .compaction_lag_min_ms = 50000});
+                   &(struct store_topic){.compacted = true, .compaction_lag_min_ms = 50000});
     for (uint32_t i = 0; i < 12; i++)
         append(&log, 1000 + i * INT64_C(1000), 0, LARGE);
     for (uint64_t now_ms = 50000; now_ms < 70000; now_ms += 1000) {
@@ -153,7 +153,7 @@ static void an_idle_topic_is_compacted_within_the_maximum_lag(void **state)
 {
     struct small_log log;
     small_log_open(&log, DISK_SIZE,
-                   &(struct spool_topic){
+                   &(struct store_topic){
                        .compacted = true, .dirty_ppm = 1000000, .compaction_lag_max_ms = 10000});
     for (uint32_t i = 0; i < 4; i++)
         append(&log, 1000, i, LARGE);
@@ -171,7 +171,7 @@ static void the_last_batch_is_never_compacted_away(void **state)
 {
     struct small_log log;
     small_log_open(&log, DISK_SIZE,
-                   &(struct spool_topic){.retention_ms = 100000,
+                   &(struct store_topic){.retention_ms = 100000,
                                          .retention_bytes = NEVER,
                                          .compacted = true,
                                          .expires = true,
@@ -187,11 +187,11 @@ static void the_last_batch_is_never_compacted_away(void **state)
 static void a_pass_ends_when_compaction_is_turned_off(void **state)
 {
     struct small_log log;
-    small_log_open(&log, DISK_SIZE, &(struct spool_topic){.compacted = true});
+    small_log_open(&log, DISK_SIZE, &(struct store_topic){.compacted = true});
     for (uint32_t i = 0; i < 12; i++)
         append(&log, 1000, 0, LARGE);
-    assert_true(spool_compact(log.spool, 2000, 256u << 10));
-    change(&log, (struct spool_topic){.retention_ms = NEVER, .retention_bytes = NEVER});
+    assert_true(cleaner_compact(log.store->cleaner, 2000, 256u << 10));
+    change(&log, (struct store_topic){.retention_ms = NEVER, .retention_bytes = NEVER});
     maintain(&log, 2000);
     assert_true(has_offset(&log, 0));
     small_log_close(&log);
@@ -203,7 +203,7 @@ static void tombstones_stay_for_any_length_of_time(void **state)
     for (size_t i = 0; i < COUNT_OF(times); i++) {
         struct small_log log;
         small_log_open(&log, DISK_SIZE,
-                       &(struct spool_topic){.compacted = true, .tombstone_ms = times[i]});
+                       &(struct store_topic){.compacted = true, .tombstone_ms = times[i]});
         append(&log, 1000, 1, 0);
         for (uint32_t k = 0; k < 12; k++) {
             append(&log, 1000, 0, LARGE);
@@ -237,9 +237,9 @@ static void append_without_max_time(struct small_log *log, int64_t time_ms, uint
 
 static uint64_t find_time(struct small_log *log, uint64_t time_ms)
 {
-    struct spool_find find = {.done = small_log_found};
+    struct store_find find = {.done = small_log_found};
     enum error error;
-    spool_find_time(log->spool, small_log_partition(log), time_ms, &find, &error);
+    partition_find_time(log->store->partitions, small_log_partition(log), time_ms, &find, &error);
     assert_int_equal(error, ERROR_NONE);
     small_log_settle(log);
     return find.offset;
@@ -248,9 +248,9 @@ static uint64_t find_time(struct small_log *log, uint64_t time_ms)
 static void records_are_found_by_time_without_a_max_timestamp(void **state)
 {
     struct small_log log;
-    struct spool_waiter waiter = {.done = small_log_changed};
+    struct store_waiter waiter = {.done = small_log_changed};
     small_log_open(&log, DISK_SIZE,
-                   &(struct spool_topic){.retention_ms = NEVER, .retention_bytes = NEVER});
+                   &(struct store_topic){.retention_ms = NEVER, .retention_bytes = NEVER});
     append_without_max_time(&log, 1000, 10, COMPRESSION_NONE);
     append_without_max_time(&log, 4000, 10, COMPRESSION_GZIP);
     append_without_max_time(&log, 7000, 10000, COMPRESSION_NONE);
@@ -258,8 +258,9 @@ static void records_are_found_by_time_without_a_max_timestamp(void **state)
     for (uint64_t offset = 0; offset < 9; offset++)
         assert_int_equal(find_time(&log, 1000 + offset * 1000), offset);
     assert_int_equal(find_time(&log, 9001), UINT64_MAX);
-    assert_int_equal(spool_forget_before(log.spool, small_log_partition(&log), 4, &waiter),
-                     ERROR_NONE);
+    assert_int_equal(
+        partition_forget_before(log.store->partitions, small_log_partition(&log), 4, &waiter),
+        ERROR_NONE);
     small_log_settle(&log);
     assert_int_equal(find_time(&log, 0), 4); // not the deleted first record of its batch
     small_log_close(&log);

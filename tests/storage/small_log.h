@@ -2,7 +2,7 @@
 // that are there.
 #pragma once
 
-#include "storage/log/spool.h"
+#include "storage/log/store.h"
 #include "storage/record/record.h"
 #include "tests/storage/disk.h"
 
@@ -11,7 +11,7 @@
 
 struct small_log {
     struct disk *disk;
-    struct spool *spool;
+    struct store *store;
     struct compressor *compressor;
     uint8_t *memory, *packed; // of a batch
     uint64_t (*now_ms)(void); // these three are options of the log after the next restart
@@ -20,16 +20,16 @@ struct small_log {
 };
 
 // The settings of a topic without a retention limit.
-extern const struct spool_topic small_log_forever;
+extern const struct store_topic small_log_forever;
 
 // Callbacks that fail the test on an error.
-void small_log_changed(struct spool_waiter *waiter, enum error error);
-void small_log_appended(struct spool_append *append, enum error error);
-void small_log_found(struct spool_find *find, enum error error);
-void small_log_read_ended(struct spool_read *read, enum error error);
+void small_log_changed(struct store_waiter *waiter, enum error error);
+void small_log_appended(struct store_append *append, enum error error);
+void small_log_found(struct store_find *find, enum error error);
+void small_log_read_ended(struct store_read *read, enum error error);
 
 // With a topic "t" of one partition.
-void small_log_open(struct small_log *log, uint64_t disk_size, const struct spool_topic *topic);
+void small_log_open(struct small_log *log, uint64_t disk_size, const struct store_topic *topic);
 void small_log_close(struct small_log *log);
 
 // As after a crash of the program, or of the machine.
@@ -38,11 +38,11 @@ void small_log_restart(struct small_log *log, bool power_cut);
 struct partition *small_log_partition(const struct small_log *log);
 
 // The settings of a topic, which must exist.
-struct spool_topic small_log_topic(const struct small_log *log, const char *name);
+struct store_topic small_log_topic(const struct small_log *log, const char *name);
 
 // Creates a topic or changes it, and waits.
 enum error small_log_put_topic(struct small_log *log, const char *name, uint32_t partitions,
-                               struct spool_topic options);
+                               struct store_topic options);
 void small_log_delete_topic(struct small_log *log, struct span name);
 
 // Lets the topic "other", if there is one, take every segment that producers may have.
@@ -54,7 +54,7 @@ struct span small_log_batch(struct small_log *log, struct record record,
 
 // Starts to append a valid batch, and does not wait. `append->done` must be set.
 enum error small_log_start_append(struct small_log *log, struct partition *partition,
-                                  struct span bytes, struct spool_append *append);
+                                  struct span bytes, struct store_append *append);
 
 // Appends a valid batch to "t", which must accept it at once, and waits. Returns its first offset.
 uint64_t small_log_append_batch(struct small_log *log, struct span bytes);
@@ -69,15 +69,15 @@ void small_log_append_value(struct small_log *log, const void *value, size_t siz
 // Appends a batch of one record that is not to be taken. Returns why it was not.
 enum error small_log_try_append(struct small_log *log, const struct record *record);
 
-// Reads from the offset on, and waits. The pieces stay until spool_read_end().
-void small_log_read(struct small_log *log, uint64_t offset, uint32_t size, struct spool_read *read);
+// Reads from the offset on, and waits. The pieces stay until partition_read_end().
+void small_log_read(struct small_log *log, uint64_t offset, uint32_t size, struct store_read *read);
 
 // Finds the first record of a partition at or after a time. Steps the disk only until then.
-struct spool_find small_log_find_time(struct spool *spool, struct disk *disk,
+struct store_find small_log_find_time(struct store *store, struct disk *disk,
                                       struct partition *partition, uint64_t time_ms);
 
 // Reads all of it from the disk, and waits.
-const struct spool_verification *small_log_verify(struct small_log *log);
+const struct store_verification *small_log_verify(struct small_log *log);
 
 // Until nothing is under way.
 void small_log_settle(struct small_log *log);

@@ -2,8 +2,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "storage/log/isolation.h"
-#include "storage/log/spool_priv.h"
+#include "storage/log/maintenance/cleaner.h"
+#include "storage/log/partitions/isolation.h"
 #include "tests/storage/small_log.h"
 #include "tests/test.h"
 
@@ -12,12 +12,12 @@
 #define VALUE_SIZE 30000u
 #define TURNS_MAX  5000u
 
-static const struct spool_topic compacted = {
+static const struct store_topic compacted = {
     .retention_ms = UINT64_MAX, .retention_bytes = UINT64_MAX, .compacted = true};
 
 static struct partition *partition_of(const struct small_log *log, const char *name, uint32_t index)
 {
-    return spool_partition(log->spool, span_of(name, strlen(name)), index);
+    return partitions_find(log->store->partitions, span_of(name, strlen(name)), index);
 }
 
 static enum error try_append(struct small_log *log, struct partition *partition, uint32_t key,
@@ -27,7 +27,7 @@ static enum error try_append(struct small_log *log, struct partition *partition,
     struct record record = {.timestamp_ms = 1,
                             .key = span_of(&key, sizeof(key)),
                             .value = span_of(size ? value : NULL, size)};
-    struct spool_append append = {.done = small_log_appended};
+    struct store_append append = {.done = small_log_appended};
     struct span bytes = small_log_batch(log, record, COMPRESSION_NONE);
     enum error error = small_log_start_append(log, partition, bytes, &append);
     small_log_settle(log);
@@ -36,7 +36,7 @@ static enum error try_append(struct small_log *log, struct partition *partition,
 
 static bool compact(struct small_log *log)
 {
-    bool more = spool_compact(log->spool, 0, 256u << 10);
+    bool more = cleaner_compact(log->store->cleaner, 0, 256u << 10);
     small_log_settle(log);
     return more;
 }
@@ -59,7 +59,7 @@ static void fill(struct small_log *log, struct partition *partition)
     for (uint32_t key = 0; !(error = append(log, partition, key)); key++)
         ;
     assert_int_equal(error, ERROR_NO_SPACE);
-    struct spool_space space = spool_space(log->spool);
+    struct store_space space = space_usage(log->store->cleaner);
     assert_int_equal(space.used_bytes, space.bytes);
 }
 
@@ -69,7 +69,7 @@ static void updates_never_fill_the_log(void **state)
     small_log_open(&log, DISK_SIZE, &compacted);
     for (uint32_t i = 0; i < 3 * DISK_SIZE / VALUE_SIZE; i++)
         assert_int_equal(append(&log, small_log_partition(&log), i % 10), ERROR_NONE);
-    assert_int_equal(spool_figures(log.spool)->refused, 0);
+    assert_int_equal(store_figures(log.store)->refused, 0);
     small_log_close(&log);
 }
 
@@ -79,7 +79,7 @@ static void a_shortage_starts_compaction_below_the_ratio(void **state)
     struct small_log log;
     small_log_open(&log, DISK_SIZE, &compacted);
     struct partition *partition = small_log_partition(&log);
-    for (uint32_t key = 10; space_available(log.spool, NULL) > 6; key++)
+    for (uint32_t key = 10; space_available(log.store->cleaner, NULL) > 6; key++)
         assert_int_equal(append(&log, partition, key), ERROR_NONE);
     while (compact(&log))
         ;
@@ -91,10 +91,10 @@ static void a_shortage_starts_compaction_below_the_ratio(void **state)
 static void compact_at(struct small_log *log, uint64_t now_ms)
 {
     for (uint32_t turn = 0; turn < 500; turn++) {
-        spool_compact(log->spool, now_ms, 256u << 10);
+        cleaner_compact(log->store->cleaner, now_ms, 256u << 10);
         small_log_settle(log);
     }
-    assert_null(log->spool->compaction.partition);
+    assert_null(log->store->cleaner->compaction.partition);
 }
 
 static void tombstones_in_the_open_segment_free_a_full_log(void **state)
@@ -106,13 +106,13 @@ static void tombstones_in_the_open_segment_free_a_full_log(void **state)
     while (!append(&log, partition, keys))
         keys++;
     compact_at(&log, 10000);
-    assert_false(spool_compact(log.spool, 20000, 1)); // nothing is new
+    assert_false(cleaner_compact(log.store->cleaner, 20000, 1)); // nothing is new
     for (uint32_t key = 1; key < keys; key++)
         assert_int_equal(try_append(&log, partition, key, 0), ERROR_NONE);
-    spool_hold(log.spool, partition, keys);
+    partition_hold(log.store->partitions, partition, keys);
     compact_at(&log, 20000);
-    assert_int_equal(space_available(log.spool, NULL), 0);
-    spool_release_hold(log.spool, partition);
+    assert_int_equal(space_available(log.store->cleaner, NULL), 0);
+    partition_release_hold(log.store->partitions, partition);
     compact_at(&log, 30000);
     assert_int_equal(partition->segment_count, 1);
     small_log_restart(&log, true);
@@ -124,7 +124,7 @@ static void the_minimum_lag_holds_in_the_newest_segment_of_a_full_log(void **sta
 {
     static const uint8_t value[900];
     struct small_log log;
-    struct spool_topic options = compacted;
+    struct store_topic options = compacted;
     options.compaction_lag_min_ms = 15000;
     small_log_open(&log, DISK_SIZE, &options);
     for (int64_t time_ms = 10000; time_ms <= 40000; time_ms += 10000) {
@@ -148,10 +148,11 @@ static void the_minimum_lag_holds_in_the_newest_segment_of_a_full_log(void **sta
 static uint64_t update(struct small_log *log, uint32_t key, uint64_t now_ms)
 {
     small_log_fill_up(log);
-    uint64_t before = log->disk->written_bytes, compacted_bytes = log->spool->figures.compacted;
+    uint64_t before = log->disk->written_bytes,
+             compacted_bytes = log->store->journal->figures.compacted;
     assert_false(try_append(log, small_log_partition(log), key, 1));
     compact_at(log, now_ms);
-    assert_true(log->spool->figures.compacted > compacted_bytes);
+    assert_true(log->store->journal->figures.compacted > compacted_bytes);
     return log->disk->written_bytes - before;
 }
 
@@ -178,27 +179,27 @@ static void a_full_log_writes_only_the_segments_that_change(void **state)
 static void a_pass_waits_for_a_batch_that_is_not_durable_yet(void **state)
 {
     struct small_log log;
-    struct spool_read read;
+    struct store_read read;
     small_log_open(&log, DISK_SIZE, &compacted);
     assert_false(small_log_put_topic(&log, "u", 1, small_log_forever));
     struct partition *partition = small_log_partition(&log);
     for (uint32_t i = 0; i < 2; i++)
         assert_false(try_append(&log, partition, 0, 1));
     fill(&log, partition_of(&log, "u", 0));
-    struct spool_append last = {.done = small_log_appended};
+    struct store_append last = {.done = small_log_appended};
     struct span bytes =
         small_log_batch(&log, (struct record){.key = span_of("k", 1)}, COMPRESSION_NONE);
     assert_false(small_log_start_append(&log, partition, bytes, &last));
-    for (uint32_t i = 0; i < 20; i++) { // without spool_submit()
-        spool_compact(log.spool, 10000, SPOOL_COMPACT_STEP);
+    for (uint32_t i = 0; i < 20; i++) { // without store_submit()
+        cleaner_compact(log.store->cleaner, 10000, STORE_COMPACT_STEP);
         disk_step(log.disk);
     }
     compact_at(&log, 10000);
-    assert_int_equal(spool_figures(log.spool)->merges, 1);
+    assert_int_equal(store_figures(log.store)->merges, 1);
     small_log_restart(&log, true);
     small_log_read(&log, 2, 1, &read);
     assert_int_equal(read.count, 1);
-    spool_read_end(&read);
+    partition_read_end(&read);
     small_log_close(&log);
 }
 
@@ -207,10 +208,10 @@ static void offsets_are_committed_to_a_full_log(void **state)
     struct small_log log;
     small_log_open(&log, DISK_SIZE, &small_log_forever);
     fill(&log, small_log_partition(&log));
-    assert_int_equal(small_log_put_topic(&log, SPOOL_OFFSETS_TOPIC, 1, compacted), ERROR_NONE);
+    assert_int_equal(small_log_put_topic(&log, STORE_OFFSETS_TOPIC, 1, compacted), ERROR_NONE);
     for (uint32_t i = 0; i < 200; i++) {
         uint32_t key = i == 0 ? 100 : i % 3; // one group never commits again
-        assert_int_equal(append(&log, offsets_partition(log.spool), key), ERROR_NONE);
+        assert_int_equal(append(&log, offsets_partition(log.store->partitions), key), ERROR_NONE);
         assert_int_equal(append(&log, small_log_partition(&log), 0), ERROR_NO_SPACE);
     }
     small_log_close(&log);
@@ -220,16 +221,16 @@ static void offsets_do_not_wait_for_a_long_pass(void **state)
 {
     struct small_log log;
     small_log_open(&log, DISK_SIZE, &compacted);
-    assert_int_equal(small_log_put_topic(&log, SPOOL_OFFSETS_TOPIC, 1, compacted), ERROR_NONE);
-    struct partition *offsets = offsets_partition(log.spool);
+    assert_int_equal(small_log_put_topic(&log, STORE_OFFSETS_TOPIC, 1, compacted), ERROR_NONE);
+    struct partition *offsets = offsets_partition(log.store->partitions);
     for (uint32_t key = 0; !try_append(&log, small_log_partition(&log), key, VALUE_SIZE); key++)
         ;
     compact(&log);
-    assert_ptr_equal(log.spool->compaction.partition, small_log_partition(&log));
+    assert_ptr_equal(log.store->cleaner->compaction.partition, small_log_partition(&log));
     while (!try_append(&log, offsets, 0, VALUE_SIZE))
         ;
     compact(&log);
-    assert_ptr_equal(log.spool->compaction.partition, offsets);
+    assert_ptr_equal(log.store->cleaner->compaction.partition, offsets);
     small_log_close(&log);
 }
 
@@ -239,7 +240,7 @@ static void a_log_without_a_free_segment_is_compacted(void **state)
     struct small_log log;
     small_log_open(&log, DISK_SIZE, &compacted);
     struct partition *partition = small_log_partition(&log);
-    struct directory *directory = &log.spool->directory;
+    struct directory *directory = &log.store->partitions->directory;
     for (uint32_t i = 0; !try_append(&log, partition, i < 12 ? 100 + i : i % 4, VALUE_SIZE); i++)
         ;
     while (directory->free_count > 0)
@@ -250,10 +251,10 @@ static void a_log_without_a_free_segment_is_compacted(void **state)
     assert_true(partition->segment_count <= 4);
     assert_int_equal(append(&log, partition, 0), ERROR_NONE);
     for (uint64_t offset = 0; offset < 12; offset++) {
-        struct spool_read read = {.count = 0};
+        struct store_read read = {.count = 0};
         small_log_read(&log, offset, 1, &read);
         assert_int_equal(batch_next_offset_at(read.pieces[0].data), offset + 1);
-        spool_read_end(&read);
+        partition_read_end(&read);
     }
     small_log_close(&log);
 }
@@ -263,7 +264,7 @@ static void every_partition_that_is_accepted_takes_a_record(void **state)
     struct small_log log;
     char why[ERRBUF_SIZE];
     small_log_open(&log, WIDE_SIZE, &small_log_forever);
-    struct spool_limits limits = spool_limits(log.spool);
+    struct store_limits limits = space_limits(log.store->cleaner);
     assert_int_equal(limits.partitions_free, limits.partitions_max - 1);
     assert_int_equal(small_log_put_topic(&log, "t", limits.partitions_max + 1, small_log_forever),
                      ERROR_NO_SPACE);
@@ -274,25 +275,26 @@ static void every_partition_that_is_accepted_takes_a_record(void **state)
     assert_int_equal(small_log_put_topic(&log, "t", limits.partitions_max, compacted),
                      ERROR_NO_SPACE);
     small_log_restart(&log, true);
-    const struct spool_topic more = {.name = span_of("u", 1), .partitions = 1};
-    assert_int_equal(spool_check_topic(log.spool, &more, why), ERROR_NO_SPACE);
+    const struct store_topic more = {.name = span_of("u", 1), .partitions = 1};
+    assert_int_equal(space_check_topic(log.store->cleaner, &more, why), ERROR_NO_SPACE);
     assert_non_null(strstr(why, "partition limit"));
     for (uint32_t i = 0; i < limits.partitions_max; i++)
         assert_int_equal(try_append(&log, partition_of(&log, "t", i), 0, 1), ERROR_NONE);
-    assert_int_equal(small_log_put_topic(&log, SPOOL_OFFSETS_TOPIC, 1, compacted), ERROR_NONE);
-    assert_int_equal(try_append(&log, offsets_partition(log.spool), 0, 1), ERROR_NONE);
-    struct spool_waiter waiter = {.done = small_log_changed};
-    assert_int_equal(spool_delete_topic(log.spool, span_of("t", 1), &waiter), ERROR_NONE);
-    assert_int_equal(spool_limits(log.spool).partitions_free, limits.partitions_max);
-    assert_int_equal(log.spool->directory.populated_count, 1);
+    assert_int_equal(small_log_put_topic(&log, STORE_OFFSETS_TOPIC, 1, compacted), ERROR_NONE);
+    assert_int_equal(try_append(&log, offsets_partition(log.store->partitions), 0, 1), ERROR_NONE);
+    struct store_waiter waiter = {.done = small_log_changed};
+    assert_int_equal(partitions_delete_topic(log.store->partitions, span_of("t", 1), &waiter),
+                     ERROR_NONE);
+    assert_int_equal(space_limits(log.store->cleaner).partitions_free, limits.partitions_max);
+    assert_int_equal(log.store->partitions->directory.populated_count, 1);
     small_log_close(&log);
 }
 
 // The snapshots have a fixed size, which the longest names and settings would exceed.
 static void topics_never_outgrow_the_snapshot(void **state)
 {
-    static const uint8_t settings[SPOOL_SETTINGS_MAX];
-    struct spool_topic options = small_log_forever;
+    static const uint8_t settings[STORE_SETTINGS_MAX];
+    struct store_topic options = small_log_forever;
     struct small_log log;
     char name[FORMAT_NAME_SIZE + 1];
     uint32_t count = 1;
@@ -301,18 +303,18 @@ static void topics_never_outgrow_the_snapshot(void **state)
     do
         snprintf(name, sizeof(name), "%0*u", (int)FORMAT_NAME_SIZE, count++);
     while (!small_log_put_topic(&log, name, 1, options));
-    assert_true(spool_limits(log.spool).partitions_free > 0);
+    assert_true(space_limits(log.store->cleaner).partitions_free > 0);
     assert_int_equal(small_log_put_topic(&log, name, 1, options), ERROR_NO_SPACE);
-    assert_int_equal(small_log_put_topic(&log, SPOOL_OFFSETS_TOPIC, 1, compacted), ERROR_NONE);
+    assert_int_equal(small_log_put_topic(&log, STORE_OFFSETS_TOPIC, 1, compacted), ERROR_NONE);
     small_log_restart(&log, true);
-    assert_int_equal(spool_topic_count(log.spool), count);
+    assert_int_equal(partitions_topic_count(log.store->partitions), count);
     small_log_close(&log);
 }
 
 static void a_full_log_drops_from_the_largest_partition_that_allows_it(void **state)
 {
     struct small_log log;
-    struct spool_topic dropping = small_log_forever;
+    struct store_topic dropping = small_log_forever;
     dropping.drops_oldest = true;
     small_log_open(&log, DISK_SIZE, &small_log_forever);
     assert_int_equal(small_log_put_topic(&log, "d", 2, dropping), ERROR_NONE);
@@ -321,20 +323,20 @@ static void a_full_log_drops_from_the_largest_partition_that_allows_it(void **st
                      *noisy = partition_of(&log, "d", 1);
     for (uint32_t i = 0; i < 10; i++)
         assert_int_equal(append(&log, quiet, i), ERROR_NONE);
-    spool_hold(log.spool, quiet, 0);
-    spool_hold(log.spool, noisy, 0);
+    partition_hold(log.store->partitions, quiet, 0);
+    partition_hold(log.store->partitions, noisy, 0);
     fill(&log, noisy);
-    spool_release_hold(log.spool, quiet);
-    spool_release_hold(log.spool, noisy);
+    partition_release_hold(log.store->partitions, quiet);
+    partition_release_hold(log.store->partitions, noisy);
     for (enum error error; (error = try_append(&log, kept, 0, VALUE_SIZE)) != ERROR_NO_SPACE;) {
-        assert_true(!error || spool_awaits_retention(log.spool));
-        spool_retain(log.spool, 0);
+        assert_true(!error || cleaner_awaits_retention(log.store->cleaner));
+        cleaner_retain(log.store->cleaner, 0);
         small_log_settle(&log);
         assert_true(quiet->first_offset == 0 || noisy->segment_count <= 2);
         assert_int_equal(kept->first_offset, 0);
     }
     assert_true(quiet->segment_count == 1 && noisy->segment_count == 1);
-    assert_true(spool_figures(log.spool)->dropped > DISK_SIZE / 4);
+    assert_true(store_figures(log.store)->dropped > DISK_SIZE / 4);
     small_log_close(&log);
 }
 
@@ -348,12 +350,12 @@ static void compaction_keeps_pace_with_producers(void **state)
                          ERROR_NONE);
         if (i % 35 == 0)
             compact(&log);
-        for (uint32_t steps = 0; (budget = spool_compaction_due(log.spool)); steps++) {
+        for (uint32_t steps = 0; (budget = compaction_due_bytes(log.store->cleaner)); steps++) {
             assert_true(steps < 100);
-            spool_compact(log.spool, 0, budget);
+            cleaner_compact(log.store->cleaner, 0, budget);
             small_log_settle(&log);
         }
-        assert_true(spool_space(log.spool).used_bytes < WIDE_SIZE / 6);
+        assert_true(space_usage(log.store->cleaner).used_bytes < WIDE_SIZE / 6);
     }
     small_log_close(&log);
 }
@@ -361,22 +363,22 @@ static void compaction_keeps_pace_with_producers(void **state)
 static void segments_that_may_be_dropped_are_available(void **state)
 {
     struct small_log log;
-    struct spool_topic dropping = small_log_forever;
+    struct store_topic dropping = small_log_forever;
     dropping.drops_oldest = true;
     small_log_open(&log, DISK_SIZE, &small_log_forever);
     struct partition *partition = small_log_partition(&log);
     fill(&log, partition);
     assert_false(small_log_put_topic(&log, "t", 1, dropping));
-    assert_int_equal(spool_space(log.spool).used_bytes, SMALL_LOG_SEGMENT);
-    assert_false(space_is_short(log.spool));
-    assert_false(isolation_open(log.spool, partition, 0));
-    assert_true(isolation_blocks_space(log.spool, partition, 0));
-    isolation_close(log.spool, partition, 0);
+    assert_int_equal(space_usage(log.store->cleaner).used_bytes, SMALL_LOG_SEGMENT);
+    assert_false(space_is_short(log.store->cleaner));
+    assert_false(isolation_open(log.store->partitions, partition, 0));
+    assert_true(isolation_blocks_space(log.store->cleaner, partition, 0));
+    isolation_close(log.store->partitions, partition, 0);
     for (uint32_t i = 0; i < 10; i++) // without demand, nothing more is dropped
-        spool_retain(log.spool, 0);
-    assert_in_range(spool_figures(log.spool)->dropped, 1, 2 * SMALL_LOG_SEGMENT);
+        cleaner_retain(log.store->cleaner, 0);
+    assert_in_range(store_figures(log.store)->dropped, 1, 2 * SMALL_LOG_SEGMENT);
     small_log_delete_topic(&log, span_of_string("t"));
-    assert_int_equal(spool_space(log.spool).used_bytes, 0);
+    assert_int_equal(space_usage(log.store->cleaner).used_bytes, 0);
     small_log_close(&log);
 }
 
@@ -389,7 +391,7 @@ static void a_full_log_accepts_tombstones_in_each_partition(void **state)
     for (uint32_t key = 0; key < 30; key++)
         assert_false(append(&log, both[0], key));
     fill(&log, both[1]);
-    for (uint32_t key = 1000; space_available(log.spool, both[0]) > 1; key++)
+    for (uint32_t key = 1000; space_available(log.store->cleaner, both[0]) > 1; key++)
         assert_false(try_append(&log, both[0], key, 0)); // these free nothing
     small_log_restart(&log, true);
     assert_true(try_append(&log, small_log_partition(&log), 0, 1)); // the reserve takes no value
@@ -407,13 +409,13 @@ static void a_full_log_accepts_tombstones_in_each_partition(void **state)
 static void expired_tombstones_leave_a_full_log(void **state)
 {
     struct small_log log;
-    struct spool_topic options = compacted;
+    struct store_topic options = compacted;
     options.tombstone_ms = 100000;
     small_log_open(&log, 3u << 20, &options);
     struct partition *partition = small_log_partition(&log);
     uint32_t keys[100][4] = {{0}};
     struct record records[100];
-    while (space_available(log.spool, partition) > 0) {
+    while (space_available(log.store->cleaner, partition) > 0) {
         for (uint32_t i = 0; i < 100; i++) {
             keys[i][0] = (uint32_t)partition->next_offset + i;
             records[i] =
@@ -422,12 +424,12 @@ static void expired_tombstones_leave_a_full_log(void **state)
         small_log_append(&log, records, 100, COMPRESSION_NONE);
     }
     compact_at(&log, 10000);
-    assert_false(spool_compact(log.spool, 100000, 1));
+    assert_false(cleaner_compact(log.store->cleaner, 100000, 1));
     assert_false(try_append(&log, partition, 0, 0));
     compact_at(&log, 100000);
-    assert_int_equal(space_available(log.spool, NULL), 0);
+    assert_int_equal(space_available(log.store->cleaner, NULL), 0);
     compact_at(&log, 111000);
-    assert_true(space_available(log.spool, NULL) > 0);
+    assert_true(space_available(log.store->cleaner, NULL) > 0);
     small_log_close(&log);
 }
 
@@ -445,16 +447,16 @@ static void a_transaction_deletes_in_each_partition_of_a_full_log(void **state)
         struct partition *partition = partition_of(&log, "t", i);
         for (uint32_t key = 1; !try_append(&log, partition, key, 1000); key++)
             ;
-        assert_false(isolation_open(log.spool, partition, partition->next_offset));
+        assert_false(isolation_open(log.store->partitions, partition, partition->next_offset));
         for (uint32_t key = 0; key < 150; key++)
             assert_false(try_append(&log, partition, key, 0));
     }
     // A transaction that holds a borrowed segment is in the way of other tombstones.
     struct partition *partition = small_log_partition(&log);
-    assert_false(isolation_blocks_space(log.spool, partition, partition->next_offset));
+    assert_false(isolation_blocks_space(log.store->cleaner, partition, partition->next_offset));
     while (partition->segment_count == 1)
         assert_false(try_append(&log, partition, 0, 0));
-    assert_true(isolation_blocks_space(log.spool, partition, partition->next_offset));
+    assert_true(isolation_blocks_space(log.store->cleaner, partition, partition->next_offset));
     small_log_close(&log);
 }
 
@@ -462,7 +464,7 @@ static void the_reserve_leaves_each_compacted_partition_its_segments(void **stat
 {
     struct small_log log;
     small_log_open(&log, 20u << 20, &compacted);
-    uint32_t count = spool_limits(log.spool).partitions_max / 2;
+    uint32_t count = space_limits(log.store->cleaner).partitions_max / 2;
     assert_false(small_log_put_topic(&log, "t", count, compacted));
     for (uint32_t i = 0; i < 10 * count; i++)
         assert_false(append(&log, partition_of(&log, "t", i % count), 0));

@@ -9,8 +9,8 @@
 
 #include "base/hash/crc32c.h"
 #include "base/log.h"
-#include "storage/log/producers.h"
-#include "storage/log/spool.h"
+#include "storage/log/partitions/producers.h"
+#include "storage/log/store.h"
 #include "storage/record/batch_builder.h"
 #include "tests/seeds.h"
 #include "tests/storage/small_log.h"
@@ -62,7 +62,7 @@ struct row {
 };
 
 struct sending {
-    struct spool_append append; // first
+    struct store_append append; // first
     struct run *run;
     uint32_t row, number;
     bool used;
@@ -72,10 +72,10 @@ struct run {
     uint64_t seed;
     struct random random;
     struct disk *disk;
-    struct spool *spool;
+    struct store *store;
     struct row rows[PARTITIONS];
     struct sending sending[UNDER_WAY];
-    struct spool_waiter creating;
+    struct store_waiter creating;
     bool created;
     uint8_t *batch; // BATCH_MAX bytes
     uint64_t acknowledged, cuts, lost, now_ms;
@@ -91,14 +91,14 @@ static uint32_t sum_of(struct span batch)
 
 static struct partition *partition_of(const struct run *run, uint32_t row)
 {
-    return spool_partition(run->spool, run->is_relaxed && row == 0 ? durable_name : topic_name,
-                           row);
+    return partitions_find(run->store->partitions,
+                           run->is_relaxed && row == 0 ? durable_name : topic_name, row);
 }
 
 // Now and then the power is cut while the log is being opened.
-static void open_spool(struct run *run)
+static void open_store(struct run *run)
 {
-    struct spool_options options = {
+    struct store_options options = {
         .memory = MEMORY, .journal_size = JOURNAL_SIZE, .segment_size = SEGMENT_SIZE};
     char why[ERRBUF_SIZE] = "";
     if (random_below(&run->random, 4) == 0)
@@ -107,7 +107,7 @@ static void open_spool(struct run *run)
     assert_true(warnings >= 0);
     log_configure(LOG_WARNING, false, warnings);
     run->has_warned = false;
-    while (spool_open(&run->disk->device, &options, &run->spool, why)) {
+    while (store_open(&run->disk->device, &options, &run->store, why)) {
         if (!run->disk->cut)
             fail_msg("seed %lu: %s", run->seed, why);
         disk_restart(run->disk, true);
@@ -119,29 +119,29 @@ static void open_spool(struct run *run)
     run->disk->left = UINT64_MAX;
 }
 
-static void topic_created(struct spool_waiter *waiter, enum error error)
+static void topic_created(struct store_waiter *waiter, enum error error)
 {
     struct run *run = (struct run *)((uint8_t *)waiter - offsetof(struct run, creating));
     run->created = !error;
 }
 
 static void create_topic(struct run *run, struct span name, uint32_t partitions,
-                         enum spool_durability durability)
+                         enum store_durability durability)
 {
-    struct spool_topic options = {.name = name,
+    struct store_topic options = {.name = name,
                                   .partitions = partitions,
                                   .durability = durability,
                                   .retention_ms = UINT64_MAX,
                                   .retention_bytes = run->is_relaxed ? 1 : RETENTION};
     run->created = false;
     run->creating.done = topic_created;
-    assert_int_equal(spool_create_topic(run->spool, &options, &run->creating), ERROR_NONE);
-    spool_submit(run->spool);
+    assert_int_equal(store_create_topic(run->store, &options, &run->creating), ERROR_NONE);
+    store_submit(run->store);
     while (!run->created)
         assert_true(disk_step(run->disk));
 }
 
-static void acknowledged(struct spool_append *append, enum error error)
+static void acknowledged(struct store_append *append, enum error error)
 {
     struct sending *sending = (struct sending *)append;
     sending->used = false;
@@ -200,7 +200,7 @@ static bool send_batch(struct run *run, uint32_t row, struct span bytes)
     struct batch batch;
     assert_int_equal(batch_read_produced(&cursor, &batch), BATCH_OK);
     sending->append.done = acknowledged;
-    enum error error = spool_append(run->spool, partition_of(run, row), &batch, &sending->append);
+    enum error error = store_append(run->store, partition_of(run, row), &batch, &sending->append);
     if (error == ERROR_FULL || error == ERROR_NO_SPACE)
         return false;
     assert_int_equal(error, ERROR_NONE);
@@ -264,9 +264,9 @@ static void send_again(struct run *run, uint32_t row)
     for (uint32_t i = 0; i < PRODUCER_BATCHES; i++) {
         struct span bytes = span_of(run->rows[row].last[i].bytes, run->rows[row].last[i].size);
         while (bytes.size > 0 && !(free_sending(run) && send_batch(run, row, bytes))) {
-            spool_submit(run->spool);
+            store_submit(run->store);
             if (!disk_step(run->disk)) // the log is full
-                spool_retain(run->spool, run->now_ms);
+                cleaner_retain(run->store->cleaner, run->now_ms);
         }
     }
 }
@@ -274,10 +274,11 @@ static void send_again(struct run *run, uint32_t row)
 // Reads once, and compares with what was sent. Returns the offset behind it.
 static uint64_t read_once(struct run *run, uint32_t row, uint64_t offset, bool *found)
 {
-    struct spool_read read = {.done = small_log_read_ended};
+    struct store_read read = {.done = small_log_read_ended};
     enum error error;
     uint32_t size = (uint32_t)random_below(&run->random, 2 * SEGMENT_SIZE);
-    if (!spool_read(run->spool, partition_of(run, row), offset, size, &read, &error))
+    if (!partition_read(run->store->partitions, partition_of(run, row), offset, size, &read,
+                        &error))
         while (read.under_way)
             assert_true(disk_step(run->disk));
     assert_int_equal(error, ERROR_NONE);
@@ -303,14 +304,14 @@ static uint64_t read_once(struct run *run, uint32_t row, uint64_t offset, bool *
         assert_int_equal(cursor_left(&cursor), 0);
     }
     offset = read.count > 0 ? offset : UINT64_MAX;
-    spool_read_end(&read);
+    partition_read_end(&read);
     return offset;
 }
 
 static void read_somewhere(struct run *run)
 {
     uint32_t row = (uint32_t)random_below(&run->random, PARTITIONS);
-    struct spool_offsets offsets = spool_offsets(partition_of(run, row));
+    struct store_offsets offsets = partition_offsets(partition_of(run, row));
     bool *found = calloc(run->rows[row].count + 1, sizeof(*found));
     if (offsets.next > offsets.first)
         read_once(run, row,
@@ -322,7 +323,7 @@ static void read_somewhere(struct run *run)
 // A start that was interrupted may have logged and erased it.
 static bool is_told(const struct run *run)
 {
-    const struct spool_figures *figures = spool_figures(run->spool);
+    const struct store_figures *figures = store_figures(run->store);
     return figures->journal_rotten + figures->rotten + figures->unfinished > 0 || run->has_warned;
 }
 
@@ -330,7 +331,7 @@ static bool is_told(const struct run *run)
 static void check_all(struct run *run, uint32_t row)
 {
     struct row *kept = &run->rows[row];
-    struct spool_offsets offsets = spool_offsets(partition_of(run, row));
+    struct store_offsets offsets = partition_offsets(partition_of(run, row));
     bool *found = calloc(kept->count + 1, sizeof(*found));
     for (uint64_t offset = offsets.first; offset < offsets.next;)
         offset = read_once(run, row, offset, found);
@@ -359,8 +360,8 @@ static void find_some_time(struct run *run, uint32_t row)
 {
     const struct row *kept = &run->rows[row];
     uint64_t time_ms = random_below(&run->random, run->now_ms + 20000), expected = UINT64_MAX;
-    struct spool_find find =
-        small_log_find_time(run->spool, run->disk, partition_of(run, row), time_ms);
+    struct store_find find =
+        small_log_find_time(run->store, run->disk, partition_of(run, row), time_ms);
     for (uint32_t i = kept->count; i-- > 0;)
         if (kept->batches[i].time_ms >= time_ms)
             expected = kept->batches[i].first_offset;
@@ -372,10 +373,10 @@ static void find_some_time(struct run *run, uint32_t row)
 // What was never acknowledged is no loss.
 static void verify(struct run *run)
 {
-    const struct spool_verification *found;
-    assert_int_equal(spool_verify(run->spool, topic_name), ERROR_NONE);
-    while (!(found = spool_verification(run->spool))->done) {
-        spool_submit(run->spool);
+    const struct store_verification *found;
+    assert_int_equal(cleaner_verify(run->store->cleaner, topic_name), ERROR_NONE);
+    while (!(found = cleaner_verification(run->store->cleaner))->done) {
+        store_submit(run->store);
         assert_true(disk_step(run->disk));
     }
     if (found->rot_count > 0)
@@ -387,16 +388,16 @@ static void verify(struct run *run)
 static void restart(struct run *run)
 {
     if (++run->cuts % 3 == 0)
-        spool_stop(run->spool);
+        store_stop(run->store);
     bool power_cut = random_below(&run->random, 4) > (run->is_relaxed ? 1 : 0);
     run->loses_unflushed = power_cut && run->cuts % 3 != 0;
     disk_restart(run->disk, power_cut);
     if (run->rots)
         disk_rot(run->disk, ROT_FROM + random_below(&run->random, ROT_SIZE));
-    spool_close(run->spool);
+    store_close(run->store);
     memset(run->sending, 0, sizeof(run->sending));
-    open_spool(run);
-    if (!run->rots && spool_figures(run->spool)->journal_rotten > 0)
+    open_store(run);
+    if (!run->rots && store_figures(run->store)->journal_rotten > 0)
         fail_msg("seed %lu, after %lu cuts: a torn write is taken for corruption", run->seed,
                  run->cuts);
     if (!run->rots)
@@ -416,18 +417,18 @@ static void steps_by_chance(struct run *run)
     if (what < 40)
         append(run);
     else if (what < 60)
-        spool_submit(run->spool);
+        store_submit(run->store);
     else if (what < 94 && run->is_relaxed)
         while (disk_step_except_flushes(run->disk) && random_below(&run->random, 4) > 0)
             ;
     else if (what < 95)
         disk_step(run->disk);
     else if (run->is_relaxed)
-        spool_retain(run->spool, run->now_ms += 6000);
+        cleaner_retain(run->store->cleaner, run->now_ms += 6000);
     else if (what < 99)
         read_somewhere(run);
     else
-        spool_retain(run->spool, run->now_ms += 6000);
+        cleaner_retain(run->store->cleaner, run->now_ms += 6000);
     if (!run->rots && !run->is_relaxed && what == 95)
         verify(run);
     if (random_below(&run->random, STEPS / (run->is_relaxed ? 16 : 4)) == 0)
@@ -445,16 +446,16 @@ static struct run run_seed(uint64_t seed, enum scenario scenario)
     run.disk->is_unedited = !run.rots;
     if (seed % 7 >= 4)
         run.disk->device.commit = DEVICE_FORCES_UNIT_ACCESS;
-    open_spool(&run);
+    open_store(&run);
     create_topic(&run, topic_name, PARTITIONS,
-                 run.is_relaxed ? SPOOL_PROCESS_CRASH : SPOOL_POWER_CUT);
+                 run.is_relaxed ? STORE_PROCESS_CRASH : STORE_POWER_CUT);
     if (run.is_relaxed)
-        create_topic(&run, durable_name, 1, SPOOL_POWER_CUT);
+        create_topic(&run, durable_name, 1, STORE_POWER_CUT);
     for (uint32_t i = 0; i < STEPS; i++)
         steps_by_chance(&run);
     restart(&run);
     disk_restart(run.disk, true);
-    spool_close(run.spool);
+    store_close(run.store);
     disk_destroy(run.disk);
     for (uint32_t i = 0; i < PARTITIONS; i++) {
         free(run.rows[i].batches);

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "storage/log/check.h"
-#include "storage/log/spool_priv.h"
+#include "storage/log/maintenance/cleaner.h"
 #include "tests/storage/small_log.h"
 #include "tests/test.h"
 
@@ -11,43 +11,43 @@
 #define LARGE_SIZE (12u << 20)
 #define VALUE_SIZE 100000u
 
-static enum error try_open(struct disk *disk, enum spool_format format, char *why)
+static enum error try_open(struct disk *disk, enum store_format format, char *why)
 {
-    const struct spool_options options = {.memory = 4u << 20,
+    const struct store_options options = {.memory = 4u << 20,
                                           .journal_size = 512u << 10,
                                           .segment_size = SMALL_LOG_SEGMENT,
                                           .format = format};
-    struct spool *spool = NULL;
-    enum error error = spool_open(&disk->device, &options, &spool, why);
+    struct store *store = NULL;
+    enum error error = store_open(&disk->device, &options, &store, why);
     disk_restart(disk, true);
-    spool_close(spool);
+    store_close(store);
     return error;
 }
 
 static void append(struct small_log *log, uint32_t size)
 {
     static uint8_t value[VALUE_SIZE];
-    memset(value, (int)(spool_offsets(small_log_partition(log)).next % 251), size);
+    memset(value, (int)(partition_offsets(small_log_partition(log)).next % 251), size);
     small_log_append_value(log, value, size);
 }
 
 static void fill(struct small_log *log)
 {
-    while (space_available(log->spool, NULL) > 0)
+    while (space_available(log->store->cleaner, NULL) > 0)
         append(log, VALUE_SIZE);
     append(log, 100); // only the journal has this one
 }
 
 static void check_records(struct small_log *log, uint64_t count)
 {
-    assert_int_equal(spool_offsets(small_log_partition(log)).next, count);
+    assert_int_equal(partition_offsets(small_log_partition(log)).next, count);
     for (uint64_t offset = 0; offset < count; offset++) {
-        struct spool_read read = {.count = 0};
+        struct store_read read = {.count = 0};
         small_log_read(log, offset, 1, &read);
         assert_int_equal(read.count, 1);
         assert_int_equal(batch_next_offset_at(read.pieces[0].data), offset + 1);
         assert_int_equal(read.pieces[0].data[read.pieces[0].size - 2], offset % 251);
-        spool_read_end(&read);
+        partition_read_end(&read);
     }
 }
 
@@ -68,7 +68,7 @@ static void overwrite(struct disk *disk, uint64_t offset, int byte, uint64_t siz
     memset(disk->stable + offset, byte, size);
 }
 
-static void assert_refused(struct disk *disk, enum spool_format format, const char *expected)
+static void assert_refused(struct disk *disk, enum store_format format, const char *expected)
 {
     char why[ERRBUF_SIZE] = "";
     uint8_t *before = malloc(disk->device.size);
@@ -87,8 +87,8 @@ static void interrupted_formatting_starts_again(void **state)
     for (uint64_t operations = 0; error; operations++) {
         struct disk *disk = disk_create(SMALL_SIZE, operations);
         disk->left = operations;
-        error = try_open(disk, SPOOL_FORMAT_IF_BLANK, why);
-        assert_int_equal(try_open(disk, SPOOL_FORMAT_IF_BLANK, why), ERROR_NONE);
+        error = try_open(disk, STORE_FORMAT_IF_BLANK, why);
+        assert_int_equal(try_open(disk, STORE_FORMAT_IF_BLANK, why), ERROR_NONE);
         disk_destroy(disk);
     }
 }
@@ -98,10 +98,10 @@ static void unknown_data_is_formatted_only_on_request(void **state)
     char why[ERRBUF_SIZE];
     struct disk *disk = disk_create(SMALL_SIZE, 1);
     overwrite(disk, SMALL_SIZE - 1, 1, 1);
-    assert_refused(disk, SPOOL_FORMAT_IF_BLANK, "not a Weir log");
-    assert_int_equal(try_open(disk, SPOOL_FORMAT_REQUESTED, why), ERROR_NONE);
-    assert_refused(disk, SPOOL_FORMAT_REQUESTED, "already contains a Weir log");
-    assert_int_equal(try_open(disk, SPOOL_FORMAT_IF_BLANK, why), ERROR_NONE);
+    assert_refused(disk, STORE_FORMAT_IF_BLANK, "not a Weir log");
+    assert_int_equal(try_open(disk, STORE_FORMAT_REQUESTED, why), ERROR_NONE);
+    assert_refused(disk, STORE_FORMAT_REQUESTED, "already contains a Weir log");
+    assert_int_equal(try_open(disk, STORE_FORMAT_IF_BLANK, why), ERROR_NONE);
     disk_destroy(disk);
 }
 
@@ -117,11 +117,11 @@ static void a_damaged_log_is_named_and_left_alone(void **state)
         small_log_open(&log, SMALL_SIZE, &small_log_forever);
         append(&log, 100);
         overwrite(log.disk, 0, damages[i].byte, damages[i].size);
-        assert_refused(log.disk, SPOOL_FORMAT_IF_BLANK, "the log is damaged");
-        assert_refused(log.disk, SPOOL_FORMAT_REQUESTED, "the log is damaged");
-        assert_int_equal(try_open(log.disk, SPOOL_FORMAT_FORCED, why), ERROR_NONE);
+        assert_refused(log.disk, STORE_FORMAT_IF_BLANK, "the log is damaged");
+        assert_refused(log.disk, STORE_FORMAT_REQUESTED, "the log is damaged");
+        assert_int_equal(try_open(log.disk, STORE_FORMAT_FORCED, why), ERROR_NONE);
         small_log_restart(&log, true);
-        assert_int_equal(spool_topic_count(log.spool), 0);
+        assert_int_equal(partitions_topic_count(log.store->partitions), 0);
         small_log_close(&log);
     }
 }
@@ -130,9 +130,9 @@ static void a_log_without_snapshots_is_damaged(void **state)
 {
     struct small_log log;
     small_log_open(&log, SMALL_SIZE, &small_log_forever);
-    const struct superblock *layout = &log.spool->layout;
+    const struct superblock *layout = &log.store->journal->layout;
     overwrite(log.disk, snapshot_offset(layout, 0), 0, 2 * layout->snapshot_size);
-    assert_refused(log.disk, SPOOL_FORMAT_IF_BLANK, "the log is damaged");
+    assert_refused(log.disk, STORE_FORMAT_IF_BLANK, "the log is damaged");
     small_log_close(&log);
 }
 
@@ -143,7 +143,7 @@ static void a_truncated_log_is_named_and_left_alone(void **state)
     small_log_open(&log, SMALL_SIZE, &small_log_forever);
     for (size_t i = 0; i < COUNT_OF(sizes); i++) {
         resize(log.disk, sizes[i]);
-        assert_refused(log.disk, SPOOL_FORMAT_IF_BLANK, "the log is truncated");
+        assert_refused(log.disk, STORE_FORMAT_IF_BLANK, "the log is truncated");
     }
     small_log_close(&log);
 }
@@ -152,12 +152,12 @@ static void a_newer_format_is_left_alone(void **state)
 {
     struct small_log log;
     small_log_open(&log, SMALL_SIZE, &small_log_forever);
-    struct superblock newer = log.spool->layout;
+    struct superblock newer = log.store->journal->layout;
     newer.version = FORMAT_VERSION_MAX + 1;
     layout_seal(&newer);
     memcpy(log.disk->blocks, &newer, sizeof(newer));
     memcpy(log.disk->stable, &newer, sizeof(newer));
-    assert_refused(log.disk, SPOOL_FORMAT_IF_BLANK, "Use the version that wrote it");
+    assert_refused(log.disk, STORE_FORMAT_IF_BLANK, "Use the version that wrote it");
     small_log_close(&log);
 }
 
@@ -182,13 +182,13 @@ static void a_full_log_grows_whenever_the_power_is_cut(void **state)
         struct small_log log;
         small_log_open(&log, SMALL_SIZE, &small_log_forever);
         fill(&log);
-        uint64_t count = spool_offsets(small_log_partition(&log)).next;
+        uint64_t count = partition_offsets(small_log_partition(&log)).next;
         resize(log.disk, SMALL_SIZE * 2);
         log.disk->left = operations;
-        error = try_open(log.disk, SPOOL_FORMAT_IF_BLANK, why);
+        error = try_open(log.disk, STORE_FORMAT_IF_BLANK, why);
         small_log_restart(&log, true);
         check_records(&log, count);
-        assert_in_range(space_available(log.spool, NULL), 12, 16);
+        assert_in_range(space_available(log.store->cleaner, NULL), 12, 16);
         small_log_close(&log);
     }
 }
@@ -204,11 +204,11 @@ static void a_log_grows_again_and_again(void **state)
         step += SMALL_LOG_SEGMENT; // the first steps are too small to be used
         resize(log.disk, size);
         small_log_restart(&log, true);
-        if (space_available(log.spool, NULL) > 0)
+        if (space_available(log.store->cleaner, NULL) > 0)
             fill(&log);
     }
-    uint64_t count = spool_offsets(small_log_partition(&log)).next;
-    assert_true(spool_space(log.spool).bytes > LARGE_SIZE - SMALL_SIZE);
+    uint64_t count = partition_offsets(small_log_partition(&log)).next;
+    assert_true(space_usage(log.store->cleaner).bytes > LARGE_SIZE - SMALL_SIZE);
     small_log_restart(&log, true);
     check_records(&log, count);
     assert_int_equal(health_check(&log.disk->device, &health, why), ERROR_NONE);
@@ -223,7 +223,7 @@ static void growing_raises_the_partition_limit(void **state)
     small_log_open(&log, SMALL_SIZE, &small_log_forever);
     resize(log.disk, 80u << 20);
     small_log_restart(&log, true);
-    assert_in_range(spool_limits(log.spool).partitions_max, 300, 320);
+    assert_in_range(space_limits(log.store->cleaner).partitions_max, 300, 320);
     small_log_close(&log);
 }
 

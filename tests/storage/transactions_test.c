@@ -3,8 +3,8 @@
 
 #include "base/os/clock.h"
 #include "storage/kafka/transactions/admin.h"
-#include "storage/log/format.h"
-#include "storage/log/isolation.h"
+#include "storage/log/format/format.h"
+#include "storage/log/partitions/isolation.h"
 #include "storage/record/batch_builder.h"
 #include "storage/record/marker.h"
 #include "tests/storage/broker_rig.h"
@@ -186,8 +186,8 @@ static void configure(const char *settings)
 static void clean(void)
 {
     for (uint32_t i = 0; i < 100; i++) {
-        spool_retain(rig->log.spool, RIG_NOW_MS);
-        spool_compact(rig->log.spool, RIG_NOW_MS, 1u << 20);
+        cleaner_retain(rig->log.store->cleaner, RIG_NOW_MS);
+        cleaner_compact(rig->log.store->cleaner, RIG_NOW_MS, 1u << 20);
         pass(10);
     }
 }
@@ -268,7 +268,7 @@ static void requests_out_of_order_are_refused(void **state)
     assert_int_equal(add(&stranger, t), KAFKA_ERROR_INVALID_PRODUCER_ID_MAPPING);
     assert_int_equal(end(&session, true), KAFKA_ERROR_INVALID_TXN_STATE);
     assert_int_equal(produce(&session, "a1", 1), KAFKA_ERROR_INVALID_TXN_STATE);
-    assert_int_equal(add(&session, span_of_string(SPOOL_OFFSETS_TOPIC)),
+    assert_int_equal(add(&session, span_of_string(STORE_OFFSETS_TOPIC)),
                      KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED);
     const struct kafka_partition_result *results =
         ASK(ADD_PARTITIONS_TO_TXN, add_partitions_to_txn, 3, session.name, session.id,
@@ -389,7 +389,7 @@ static void the_id_that_is_idle_longest_makes_room(void **state)
 {
     struct session busy = open_session("busy"), idle = open_session("idle");
     write_record(&busy, "a1");
-    for (uint64_t i = 1; i < spool_space(rig->log.spool).bytes / 16384; i++) {
+    for (uint64_t i = 1; i < space_usage(rig->log.store->cleaner).bytes / 16384; i++) {
         char name[32];
         snprintf(name, sizeof(name), "%lu", i);
         open_session(name);
@@ -487,8 +487,8 @@ static void a_batch_that_cannot_begin_a_transaction_is_retried(void **state)
 {
     struct session session = open_session("one");
     rig_restart(rig);
-    for (uint64_t i = 0; i < spool_space(rig->log.spool).bytes / 1024; i++)
-        aborted_add(isolation_aborted(rig->log.spool),
+    for (uint64_t i = 0; i < space_usage(rig->log.store->cleaner).bytes / 1024; i++)
+        aborted_add(isolation_aborted(rig->log.store->partitions),
                     &(struct aborted_range){.first_offset = i, .end_offset = i + 1});
     assert_int_equal(add(&session, t), KAFKA_ERROR_COORDINATOR_NOT_AVAILABLE);
     assert_int_equal(produce(&session, "a1", 1), KAFKA_ERROR_KAFKA_STORAGE_ERROR);
@@ -517,7 +517,8 @@ static void no_batch_overtakes_a_refused_first_one(void **state)
 
 static void compact(void)
 {
-    for (uint32_t i = 0; i < 1000 && spool_compact(rig->log.spool, RIG_NOW_MS, 1u << 20); i++)
+    for (uint32_t i = 0; i < 1000 && cleaner_compact(rig->log.store->cleaner, RIG_NOW_MS, 1u << 20);
+         i++)
         pass(1);
 }
 
@@ -587,7 +588,7 @@ static void transactions_of_offsets_work_off_a_full_log(void **state)
     fill(1);
     for (int64_t i = 0; i < 2000; i++)
         commit_offset_alone(&session, i);
-    assert_true(spool_figures(rig->log.spool)->compacted > 0);
+    assert_true(store_figures(rig->log.store)->compacted > 0);
 }
 
 static void the_first_transactional_id_changes_the_format(void **state)

@@ -169,9 +169,9 @@ void witness_crash(struct witness *witness, bool power_cut)
 {
     for (uint32_t i = 0; i < witness->sent_count; i++) {
         struct sent *sent = &witness->sent[i];
-        enum spool_durability durability = witness->topics[sent->topic].durability;
+        enum store_durability durability = witness->topics[sent->topic].durability;
         sent->found = false;
-        if (durability == SPOOL_NOTHING || (durability == SPOOL_PROCESS_CRASH && power_cut)) {
+        if (durability == STORE_NOTHING || (durability == STORE_PROCESS_CRASH && power_cut)) {
             sent->told = false;
             sent->offset = -1;
         }

@@ -9,7 +9,7 @@
 #include <stdint.h>
 
 #include "storage/kafka/protocol/codec.h"
-#include "storage/log/spool.h"
+#include "storage/log/store.h"
 
 #define WITNESS_PARTITIONS 4u // of a topic, at most
 #define WITNESS_TOPICS     5u
@@ -41,7 +41,7 @@ struct log_known {
 
 struct topic_known {
     const char *name;
-    enum spool_durability durability;
+    enum store_durability durability;
     uint32_t partitions;
     bool expires; // the log deletes on its own
     enum presence presence;

@@ -29,7 +29,11 @@ ROOMS = {
 
     "storage/device": (DATA, 1),
     "storage/record": (DATA, 1),
-    "storage/log": (DATA, 2),
+    "storage/log/format": (DATA, 2.0),
+    "storage/log/journal": (DATA, 2.1),
+    "storage/log/partitions": (DATA, 2.2),
+    "storage/log/maintenance": (DATA, 2.3),
+    "storage/log": (DATA, 2.4),
     "storage/kafka": (DATA, 3),
     "storage/kafka/admin": (DATA, 2.9),
     "storage/kafka/data": (DATA, 2.9),

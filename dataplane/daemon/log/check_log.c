@@ -28,7 +28,7 @@ static json_t *partitions_of(const struct health *health)
                       (json_int_t)partition->first_offset, "next_offset",
                       (json_int_t)partition->next_offset, "bytes", (json_int_t)partition->size,
                       "rotten_bytes", (json_int_t)partition->rotten, "durability",
-                      spool_durability_word(topic->durability), "compacted", topic->compacted));
+                      durability_word(topic->durability), "compacted", topic->compacted));
     }
     return partitions;
 }
@@ -52,7 +52,7 @@ static json_t *rots_of(const struct health *health)
 // A snapshot that does not hold may have been under way when the power was cut; the other one does.
 static json_t *health_of(const char *path, const struct health *health)
 {
-    const struct spool_figures *opening = &health->opening;
+    const struct store_figures *opening = &health->opening;
     int superblocks = health->superblocks[0] + health->superblocks[1];
     bool damaged = superblocks < 2 || opening->journal_rotten > 0 || health->rot_count > 0;
     json_t *told =
@@ -92,20 +92,21 @@ static int check_device(const char *path, struct device *device)
     return status;
 }
 
-static int format_device(const char *path, struct device *device, enum spool_format format)
+static int format_device(const char *path, struct device *device, enum store_format format)
 {
-    const struct spool_options options = {.memory = FORMAT_MEMORY, .format = format};
-    struct spool *spool;
+    const struct store_options options = {.memory = FORMAT_MEMORY, .format = format};
+    struct store *store;
     char why[ERRBUF_SIZE];
-    if (spool_open(device, &options, &spool, why))
+    if (store_open(device, &options, &store, why))
         return fail(path, why);
-    printf("%s: formatted, %" PRIu64 " MiB for records\n", path, spool_space(spool).bytes >> 20);
-    spool_close(spool);
+    printf("%s: formatted, %" PRIu64 " MiB for records\n", path,
+           space_usage(store->cleaner).bytes >> 20);
+    store_close(store);
     return EXIT_SUCCESS;
 }
 
 // Checks the log if `format` is NULL.
-static int run(const char *path, const enum spool_format *format)
+static int run(const char *path, const enum store_format *format)
 {
     const struct ring_options options = {.submissions = SUBMISSIONS,
                                          .completions = 2 * SUBMISSIONS};
@@ -139,7 +140,7 @@ int check_log(const char *path)
 
 int format_log(const char *path, bool force)
 {
-    const enum spool_format format = force ? SPOOL_FORMAT_FORCED : SPOOL_FORMAT_REQUESTED;
+    const enum store_format format = force ? STORE_FORMAT_FORCED : STORE_FORMAT_REQUESTED;
     if (access(path, F_OK) < 0) // a mistyped disk name must not become a file in /dev
         return fail(path, strerror(errno));
     return run(path, &format);

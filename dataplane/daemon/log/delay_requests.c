@@ -13,7 +13,7 @@ struct call {
 };
 
 // Runs on the log's thread.
-static void begin_query(void *context, const struct spool *spool)
+static void begin_query(void *context, const struct store *store)
 {
     struct call *call = context;
     call->error = transfer_delay_begin(log_worker_transfer(call->log), &call->query, &call->id);
@@ -66,7 +66,7 @@ static json_t *entry_of(const struct delay_entry *entry)
 }
 
 // Runs on the log's thread.
-static void poll_query(void *context, const struct spool *spool)
+static void poll_query(void *context, const struct store *store)
 {
     struct call *call = context;
     struct transfer *transfer = log_worker_transfer(call->log);
@@ -74,7 +74,8 @@ static void poll_query(void *context, const struct spool *spool)
     struct transfer_status status;
     if (!result || !transfer_delay_status(transfer, &status))
         return;
-    call->error = !result->done && spool_has_failed(spool) ? ERROR_DEVICE : result->error;
+    call->error =
+        !result->done && journal_has_failed(store->journal) ? ERROR_DEVICE : result->error;
     if (call->error)
         return;
     json_t *records = json_array();

@@ -2,7 +2,7 @@
 
 #include "base/ipc/json_get.h"
 #include "dataplane/daemon/daemon.h"
-#include "storage/log/spool.h"
+#include "storage/log/store.h"
 
 void log_is_silent(struct ipc_reply *reply)
 {
@@ -31,11 +31,11 @@ void log_connect(void *context, const json_t *arguments, struct ipc_reply *reply
     reply->fd_given = !error;
 }
 
-static json_t *verification_of(const struct spool_verification *verification)
+static json_t *verification_of(const struct store_verification *verification)
 {
     json_t *rots = json_array();
     for (uint32_t i = 0; i < verification->rots_listed; i++) {
-        const struct spool_rot *rot = &verification->rots[i];
+        const struct store_rot *rot = &verification->rots[i];
         json_array_append_new(
             rots, json_pack("{s:I, s:I, s:I, s:I}", "partition", (json_int_t)rot->partition,
                             "first_offset", (json_int_t)rot->first_offset, "next_offset",
@@ -47,7 +47,7 @@ static json_t *verification_of(const struct spool_verification *verification)
                      (json_int_t)verification->rot_count, "rots", rots);
 }
 
-static void tell_verification(enum error error, const struct spool_verification *verification,
+static void tell_verification(enum error error, const struct store_verification *verification,
                               struct ipc_reply *reply)
 {
     if (error == ERROR_TIMEOUT)
@@ -69,7 +69,7 @@ static void tell_verification(enum error error, const struct spool_verification 
 void verify_start(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     const struct daemon *daemon = context;
-    struct spool_verification verification;
+    struct store_verification verification;
     struct span name = span_of_string(get_text(arguments, "name"));
     enum error error = log_worker_verify(daemon->log, &name, &verification);
     if (error == ERROR_NOT_FOUND)
@@ -81,7 +81,7 @@ void verify_start(void *context, const json_t *arguments, struct ipc_reply *repl
 void verify_read(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     const struct daemon *daemon = context;
-    struct spool_verification verification;
+    struct store_verification verification;
     enum error error = log_worker_verify(daemon->log, NULL, &verification);
     tell_verification(error, &verification, reply);
 }

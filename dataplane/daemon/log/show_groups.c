@@ -40,7 +40,7 @@ static void add_group(void *context, const struct lag_group *group)
 }
 
 // Runs on the log's thread.
-static void list(void *context, const struct spool *spool)
+static void list(void *context, const struct store *store)
 {
     struct listing *listing = context;
     const struct lag_visitor visitor = {

@@ -11,19 +11,20 @@ static void set_limit(json_t *item, const char *key, uint64_t limit, uint64_t un
         json_object_set_new(item, key, json_integer((json_int_t)(limit / unit)));
 }
 
-static json_t *topic_of(const struct spool *spool, const struct topic *topic)
+static json_t *topic_of(const struct store *store, const struct topic *topic)
 {
-    struct spool_topic view = spool_topic_view(topic);
+    struct store_topic view = topic_view(topic);
     uint64_t records = 0, bytes = 0;
     for (uint32_t i = 0; i < view.partitions; i++) {
-        struct spool_offsets offsets = spool_offsets(spool_partition(spool, view.name, i));
+        struct store_offsets offsets =
+            partition_offsets(partitions_find(store->partitions, view.name, i));
         records += offsets.next - offsets.first;
         bytes += offsets.bytes;
     }
     json_t *item = json_pack("{s:s%, s:I, s:I, s:I, s:s, s:b}", "name", view.name.data,
                              view.name.size, "partitions", (json_int_t)view.partitions, "records",
                              (json_int_t)records, "bytes", (json_int_t)bytes, "durability",
-                             spool_durability_word(view.durability), "compacted", view.compacted);
+                             durability_word(view.durability), "compacted", view.compacted);
     set_limit(item, "retention_s", view.retention_ms, 1000);
     set_limit(item, "retention_bytes", view.retention_bytes, 1);
     return item;
@@ -35,15 +36,15 @@ struct listing {
 };
 
 // On the log's thread.
-static void list(void *context, const struct spool *spool)
+static void list(void *context, const struct store *store)
 {
     struct listing *listing = context;
     json_t *topics = json_array();
-    const struct spool_figures *figures = spool_figures(spool);
-    struct spool_space space = spool_space(spool);
+    const struct store_figures *figures = store_figures(store);
+    struct store_space space = space_usage(store->cleaner);
     const struct topic *topic;
-    for (uint32_t place = 0; (topic = spool_next_topic(spool, &place));)
-        json_array_append_new(topics, topic_of(spool, topic));
+    for (uint32_t place = 0; (topic = partitions_next_topic(store->partitions, &place));)
+        json_array_append_new(topics, topic_of(store, topic));
     json_t *log = json_pack("{s:o, s:I, s:I, s:s}", "path", ipc_text(listing->path), "size_bytes",
                             (json_int_t)space.bytes, "used_bytes", (json_int_t)space.used_bytes,
                             "commit", device_commit_text(space.commit));
@@ -51,7 +52,8 @@ static void list(void *context, const struct spool *spool)
                                 "recovered_batches", (json_int_t)figures->recovered,
                                 "unfinished_bytes", (json_int_t)figures->unfinished, "rotten_bytes",
                                 (json_int_t)(figures->journal_rotten + figures->rotten));
-    json_object_set_new(listing->result, "failed", json_boolean(spool_has_failed(spool)));
+    json_object_set_new(listing->result, "failed",
+                        json_boolean(journal_has_failed(store->journal)));
 }
 
 void show_topics(void *context, const json_t *arguments, struct ipc_reply *reply)
@@ -70,9 +72,9 @@ struct question {
 };
 
 // Lists the settings that were set for the topic, by their Kafka names.
-static json_t *configs_of(const struct spool *spool, const struct spool_topic *view)
+static json_t *configs_of(const struct store *store, const struct store_topic *view)
 {
-    struct spool_limits limits = spool_limits(spool);
+    struct store_limits limits = space_limits(store->cleaner);
     struct topic_settings settings;
     json_t *configs = json_array();
     topic_settings_load(&settings, view);
@@ -87,32 +89,33 @@ static json_t *configs_of(const struct spool *spool, const struct spool_topic *v
     return configs;
 }
 
-static void describe(void *context, const struct spool *spool)
+static void describe(void *context, const struct store *store)
 {
     struct question *question = context;
-    const struct topic *topic = spool_find_topic(spool, question->name);
+    const struct topic *topic = partitions_find_topic(store->partitions, question->name);
     if (!topic)
         return;
-    struct spool_topic view = spool_topic_view(topic);
+    struct store_topic view = topic_view(topic);
     json_t *partitions = json_array();
     for (uint32_t i = 0; i < view.partitions; i++) {
         if (question->partition >= 0 && question->partition != i)
             continue;
-        struct spool_offsets offsets = spool_offsets(spool_partition(spool, view.name, i));
+        struct store_offsets offsets =
+            partition_offsets(partitions_find(store->partitions, view.name, i));
         json_array_append_new(
             partitions,
             json_pack("{s:I, s:I, s:I, s:I, s:I}", "partition", (json_int_t)i, "first_offset",
                       (json_int_t)offsets.first, "next_offset", (json_int_t)offsets.next, "bytes",
                       (json_int_t)offsets.bytes, "stable_offset", (json_int_t)offsets.stable));
     }
-    question->result = topic_of(spool, topic);
+    question->result = topic_of(store, topic);
     json_object_set_new(question->result, "partitions", partitions);
     char id[2 * sizeof(view.id) + 1];
     for (size_t i = 0; i < sizeof(view.id); i++)
         snprintf(id + 2 * i, 3, "%02x", view.id[i]);
     json_object_set_new(question->result, "id", json_string(id));
     json_object_set_new(question->result, "stamped", json_boolean(view.stamped));
-    json_object_set_new(question->result, "configs", configs_of(spool, &view));
+    json_object_set_new(question->result, "configs", configs_of(store, &view));
     if (view.compacted)
         set_limit(question->result, "tombstone_s", view.tombstone_ms, 1000);
 }

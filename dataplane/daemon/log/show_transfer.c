@@ -50,7 +50,7 @@ static void add_difference(void *context, const struct transfer_difference *diff
 }
 
 // Runs on the log's thread.
-static void list_forwarders(void *context, const struct spool *spool)
+static void list_forwarders(void *context, const struct store *store)
 {
     struct listing *listing = context;
     const struct transfer *transfer = log_worker_transfer(listing->log);
@@ -81,7 +81,7 @@ void show_forwarding(void *context, const json_t *arguments, struct ipc_reply *r
 }
 
 // Runs on the log's thread.
-static void describe_delays(void *context, const struct spool *spool)
+static void describe_delays(void *context, const struct store *store)
 {
     struct listing *listing = context;
     struct transfer_status status;

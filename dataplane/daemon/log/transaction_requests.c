@@ -37,7 +37,7 @@ static void add_transaction(void *context, const struct transaction_info *transa
 }
 
 // Runs on the log's thread.
-static void list(void *context, const struct spool *spool)
+static void list(void *context, const struct store *store)
 {
     struct listing *listing = context;
     const struct transaction_visitor visitor = {add_topic, add_transaction, listing};

@@ -42,7 +42,7 @@ static void refuse_by_log(struct change *change, enum error error)
     change_refuse(change, kafka_error_of(error), "%s", broker_error_text(error));
 }
 
-static void changed(struct spool_waiter *waiter, enum error error)
+static void changed(struct store_waiter *waiter, enum error error)
 {
     struct change *change = (struct change *)waiter;
     if (error)
@@ -71,7 +71,7 @@ const struct topic *change_find_topic(struct change *change, struct span name)
 {
     if (!change_is_authorized(change, name))
         return NULL;
-    const struct topic *topic = spool_find_topic(change_spool(change), name);
+    const struct topic *topic = partitions_find_topic(change_store(change)->partitions, name);
     if (!topic)
         change_refuse(change, KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION, BROKER_NO_SUCH_TOPIC,
                       BROKER_QUOTED(name));
@@ -81,10 +81,10 @@ const struct topic *change_find_topic(struct change *change, struct span name)
     return *change->error_code ? NULL : topic;
 }
 
-bool change_fits(struct change *change, const struct spool_topic *topic, int16_t error)
+bool change_fits(struct change *change, const struct store_topic *topic, int16_t error)
 {
     char errbuf[ERRBUF_SIZE];
-    return !spool_check_topic(change_spool(change), topic, errbuf) ||
+    return !space_check_topic(change_store(change)->cleaner, topic, errbuf) ||
            change_refuse(change, error, "%s", errbuf);
 }
 
@@ -94,7 +94,7 @@ static void deadline_passed(struct timer *timer, uint64_t now_ns, void *context)
     changes->late = true; // seen when the log next calls its waiters, within a second
 }
 
-static void start_items(struct spool_waiter *waiter, enum error error)
+static void start_items(struct store_waiter *waiter, enum error error)
 {
     struct changes *changes = CONTAINER_OF(waiter, struct changes, room);
     const struct broker_context *broker = changes->exchange->broker;
@@ -107,7 +107,7 @@ static void start_items(struct spool_waiter *waiter, enum error error)
             continue;
         if (!timer_is_running(&changes->deadline))
             timer_start(broker->options.timers, &changes->deadline, broker->now_ns + WAIT_MAX_NS);
-        return spool_wait_for_room(broker->options.spool, &changes->room);
+        return journal_wait_for_room(broker->options.store->journal, &changes->room);
     }
     timer_cancel(broker->options.timers, &changes->deadline);
     finish_one(changes);

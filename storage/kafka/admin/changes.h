@@ -9,7 +9,7 @@
 // One item. Its start function sets the two pointers into the response, and then calls
 // change_refuse() or change_submit(). An item for which it calls neither has succeeded.
 struct change {
-    struct spool_waiter waiter; // first; for the call to the log
+    struct store_waiter waiter; // first; for the call to the log
     struct changes *changes;
     int16_t *error_code;
     struct span *error_message; // NULL: the response has none
@@ -35,7 +35,7 @@ struct changes {
     change_start *start;
     struct change *items;
     uint32_t count, next, in_flight;
-    struct spool_waiter room;
+    struct store_waiter room;
     struct timer deadline;
     bool blocked, late;
 };
@@ -64,9 +64,9 @@ bool change_is_authorized(struct change *change, struct span name);
 const struct topic *change_find_topic(struct change *change, struct span name);
 
 // Returns true if the log has space for the topic; otherwise refuses the item with `error`.
-bool change_fits(struct change *change, const struct spool_topic *topic, int16_t error);
+bool change_fits(struct change *change, const struct store_topic *topic, int16_t error);
 
-static inline struct spool *change_spool(const struct change *change)
+static inline struct store *change_store(const struct change *change)
 {
-    return change->changes->exchange->broker->options.spool;
+    return change->changes->exchange->broker->options.store;
 }

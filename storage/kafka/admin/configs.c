@@ -31,7 +31,7 @@ static bool apply(struct change *change, const struct kafka_config_change *entry
 static bool check(struct change *change, const struct topic_settings *settings)
 {
     char errbuf[ERRBUF_SIZE];
-    struct spool_limits limits = spool_limits(change_spool(change));
+    struct store_limits limits = space_limits(change_store(change)->cleaner);
     return topic_settings_check(settings, &limits, errbuf) ||
            change_refuse(change, KAFKA_ERROR_INVALID_CONFIG, "%s", errbuf);
 }
@@ -75,7 +75,7 @@ bool configs_accept_replicas(struct change *change, struct span topic, int16_t e
 }
 
 // A value that the topic has already stays valid, because tools write all settings back.
-bool configs_accept(struct change *change, const struct spool_topic *topic,
+bool configs_accept(struct change *change, const struct store_topic *topic,
                     const struct topic_settings *settings)
 {
     struct topic_settings before;
@@ -95,7 +95,7 @@ bool configs_accept(struct change *change, const struct spool_topic *topic,
 }
 
 // Sets up the item's result and finds its topic. Returns false after refusing the item.
-static bool begin(struct change *change, uint32_t item, struct spool_topic *topic)
+static bool begin(struct change *change, uint32_t item, struct store_topic *topic)
 {
     const struct request_key *key = &change->changes->keys[item];
     struct kafka_altered_resource *result =
@@ -115,22 +115,23 @@ static bool begin(struct change *change, uint32_t item, struct spool_topic *topi
     else
         found = change_find_topic(change, key->name);
     if (found)
-        *topic = spool_topic_view(found);
+        *topic = topic_view(found);
     return found;
 }
 
-static void finish(struct change *change, struct topic_settings *settings, struct spool_topic topic,
+static void finish(struct change *change, struct topic_settings *settings, struct store_topic topic,
                    bool validate_only)
 {
-    uint8_t stored[SPOOL_SETTINGS_MAX];
+    uint8_t stored[STORE_SETTINGS_MAX];
     if (!configs_accept(change, &topic, settings))
         return;
     struct topic_settings before;
     topic_settings_load(&before, &topic);
-    topic_settings_inherit(settings, spool_defaults(change_spool(change)), &before);
+    topic_settings_inherit(settings, partitions_defaults(change_store(change)->partitions),
+                           &before);
     topic_settings_store(settings, &topic, stored);
     if (change_fits(change, &topic, KAFKA_ERROR_POLICY_VIOLATION) && !validate_only)
-        change_submit(change, spool_change_topic(change_spool(change), &topic, &change->waiter));
+        change_submit(change, store_change_topic(change_store(change), &topic, &change->waiter));
 }
 
 // Settings that the request does not name return to their defaults.
@@ -140,7 +141,7 @@ static void replace(struct change *change, uint32_t item)
         change->changes->exchange->request.alter_configs;
     const struct kafka_alter_configs_resource *asked = &request->resources.items[item];
     struct topic_settings settings;
-    struct spool_topic topic;
+    struct store_topic topic;
     if (begin(change, item, &topic) &&
         configs_read(change, asked->configs.items, asked->configs.count, &settings))
         finish(change, &settings, topic, request->validate_only);
@@ -153,7 +154,7 @@ static void adjust(struct change *change, uint32_t item)
         change->changes->exchange->request.incremental_alter_configs;
     const struct kafka_incremental_configs_resource *asked = &request->resources.items[item];
     struct topic_settings settings;
-    struct spool_topic topic;
+    struct store_topic topic;
     uint64_t seen = 0;
     if (!begin(change, item, &topic))
         return;

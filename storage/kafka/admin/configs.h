@@ -20,7 +20,7 @@ bool configs_accept_replicas(struct change *change, struct span topic, int16_t e
 
 // Compares the new settings with those of `topic`, which has none if it is new. Logs changes that
 // have no effect. Returns false after refusing the item.
-bool configs_accept(struct change *change, const struct spool_topic *topic,
+bool configs_accept(struct change *change, const struct store_topic *topic,
                     const struct topic_settings *settings);
 
 // Fills in the settings of a CreateTopics result. Returns false if there is no memory.

@@ -16,7 +16,7 @@
 struct listing {
     struct broker_exchange *exchange;
     const struct kafka_describe_configs_resource *asked;
-    struct spool_limits limits;
+    struct store_limits limits;
     struct kafka_described_config *items;
     uint32_t count;
     bool failed; // out of memory
@@ -42,7 +42,7 @@ bool configs_describe_created(struct broker_exchange *exchange,
                               struct kafka_created_topic *result)
 {
     struct listing listing = {.exchange = exchange,
-                              .limits = spool_limits(exchange->broker->options.spool)};
+                              .limits = space_limits(exchange->broker->options.store->cleaner)};
     struct kafka_created_topic_config *items =
         broker_array(exchange, created_topic_config, TOPIC_KEYS);
     if (!items)
@@ -104,9 +104,9 @@ static void set_value(struct listing *listing, struct kafka_described_config *en
 
 static void describe_topic(struct listing *listing, const struct topic *topic)
 {
-    struct spool_topic view = spool_topic_view(topic);
-    const struct spool_defaults *configured =
-        spool_defaults(listing->exchange->broker->options.spool);
+    struct store_topic view = topic_view(topic);
+    const struct store_defaults *configured =
+        partitions_defaults(listing->exchange->broker->options.store->partitions);
     struct topic_settings settings, defaults, fresh;
     topic_settings_load(&settings, &view);
     topic_settings_init(&defaults);
@@ -183,8 +183,8 @@ static void describe_broker(struct listing *listing)
 {
     struct topic_settings defaults;
     topic_settings_init(&defaults);
-    topic_settings_inherit(&defaults, spool_defaults(listing->exchange->broker->options.spool),
-                           NULL);
+    topic_settings_inherit(
+        &defaults, partitions_defaults(listing->exchange->broker->options.store->partitions), NULL);
     describe_numbers(listing);
     for (enum topic_key key = 0; key < TOPIC_KEYS; key++) {
         const struct topic_config *config = &topic_configs[key];
@@ -211,7 +211,7 @@ static void check_resource(struct broker_exchange *exchange,
     if (result->error_code) {
         result->error_message = span_of_string(BROKER_NOT_AUTHORIZED);
     } else if (result->resource_type == CONFIG_RESOURCE_TOPIC) {
-        if (spool_find_topic(options->spool, name))
+        if (partitions_find_topic(options->store->partitions, name))
             return;
         result->error_code = broker_is_topic_name(name) ? KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION
                                                         : KAFKA_ERROR_INVALID_TOPIC_EXCEPTION;
@@ -242,8 +242,9 @@ static bool describe(struct listing listing, struct kafka_described_resource *re
     if (!listing.items)
         return false;
     if (is_topic)
-        describe_topic(&listing, spool_find_topic(listing.exchange->broker->options.spool,
-                                                  result->resource_name));
+        describe_topic(&listing,
+                       partitions_find_topic(listing.exchange->broker->options.store->partitions,
+                                             result->resource_name));
     else
         describe_broker(&listing);
     KAFKA_ARRAY_SET(result->configs, listing.items, listing.count);
@@ -255,7 +256,7 @@ void broker_describe_configs(struct broker_exchange *exchange)
     const struct kafka_describe_configs_request *request = exchange->request.describe_configs;
     struct kafka_describe_configs_response answer = kafka_describe_configs_response_default;
     struct listing listing = {.exchange = exchange,
-                              .limits = spool_limits(exchange->broker->options.spool)};
+                              .limits = space_limits(exchange->broker->options.store->cleaner)};
     struct kafka_described_resource *results =
         broker_array(exchange, described_resource, request->resources.count);
     if (!results)

@@ -10,14 +10,14 @@ static void trim(struct change *change, uint32_t item)
     struct kafka_deleted_records_partition *result =
         (struct kafka_deleted_records_partition *)change->changes->results + item;
     struct partition *partition =
-        spool_partition(change_spool(change), name, (uint32_t)result->index);
+        partitions_find(change_store(change)->partitions, name, (uint32_t)result->index);
     change->error_code = &result->error_code;
     const struct topic *found = change_find_topic(change, name);
     if (found && !partition)
         result->error_code = KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION;
     if (found && partition) {
-        struct spool_topic topic = spool_topic_view(found);
-        struct spool_offsets offsets = spool_offsets(partition);
+        struct store_topic topic = topic_view(found);
+        struct store_offsets offsets = partition_offsets(partition);
         int64_t offset =
             result->low_watermark == HIGH_WATERMARK ? (int64_t)offsets.next : result->low_watermark;
         if (topic.compacted && !topic.expires) // it holds state, not history
@@ -28,8 +28,8 @@ static void trim(struct change *change, uint32_t item)
             // An offset before the start succeeds: Kafka Streams repeats its requests.
             uint64_t start = (uint64_t)offset > offsets.first ? (uint64_t)offset : offsets.first;
             result->low_watermark = (int64_t)start;
-            change_submit(change, spool_forget_before(change_spool(change), partition, start,
-                                                      &change->waiter));
+            change_submit(change, partition_forget_before(change_store(change)->partitions,
+                                                          partition, start, &change->waiter));
         }
     }
     if (result->error_code)

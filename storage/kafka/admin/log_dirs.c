@@ -14,10 +14,10 @@ static bool describe_topic(struct broker_exchange *exchange, struct span name,
     for (uint32_t i = 0; i < count; i++) {
         int32_t index = indices ? indices[i] : (int32_t)i;
         const struct partition *partition =
-            spool_partition(exchange->broker->options.spool, name, (uint32_t)index);
+            partitions_find(exchange->broker->options.store->partitions, name, (uint32_t)index);
         if (partition)
             items[topic->partitions.count++] = (struct kafka_log_dir_partition){
-                .index = index, .size_bytes = (int64_t)spool_offsets(partition).bytes};
+                .index = index, .size_bytes = (int64_t)partition_offsets(partition).bytes};
     }
     return true;
 }
@@ -26,9 +26,10 @@ static bool describe_topic(struct broker_exchange *exchange, struct span name,
 static bool describe_topics(struct broker_exchange *exchange, struct kafka_log_dir *dir)
 {
     const struct kafka_describe_log_dirs_request *request = exchange->request.describe_log_dirs;
-    const struct spool *spool = exchange->broker->options.spool;
+    const struct store *store = exchange->broker->options.store;
     const struct kafka_log_dir_request_topic *asked = request->topics.items;
-    uint32_t count = asked ? request->topics.count : spool_topic_count(spool), place = 0;
+    uint32_t count = asked ? request->topics.count : partitions_topic_count(store->partitions),
+             place = 0;
     struct kafka_log_dir_topic *topics = broker_array(exchange, log_dir_topic, count);
     if (!topics)
         return false;
@@ -40,7 +41,7 @@ static bool describe_topics(struct broker_exchange *exchange, struct kafka_log_d
                                 asked[i].partitions.count, topic))
                 return false;
         } else {
-            struct spool_topic view = spool_topic_view(spool_next_topic(spool, &place));
+            struct store_topic view = topic_view(partitions_next_topic(store->partitions, &place));
             if (!describe_topic(exchange, view.name, NULL, view.partitions, topic))
                 return false;
         }
@@ -58,10 +59,10 @@ void broker_describe_log_dirs(struct broker_exchange *exchange)
         return broker_answer(exchange, &refusal, 0);
     struct kafka_log_dir dir = kafka_log_dir_default;
     dir.path = options->path;
-    if (spool_has_failed(options->spool)) {
+    if (journal_has_failed(options->store->journal)) {
         dir.error_code = KAFKA_ERROR_KAFKA_STORAGE_ERROR;
     } else {
-        struct spool_space space = spool_space(options->spool);
+        struct store_space space = space_usage(options->store->cleaner);
         dir.total_bytes = (int64_t)space.bytes;
         dir.usable_bytes =
             space.used_bytes < space.bytes ? (int64_t)(space.bytes - space.used_bytes) : 0;

@@ -10,7 +10,7 @@
 
 struct metadata {
     struct broker_exchange *exchange;
-    struct spool_waiter created;
+    struct store_waiter created;
     struct kafka_metadata_response answer;
     struct kafka_metadata_topic *topics; // of the answer
     struct request_key *keys;            // by requested topic
@@ -44,7 +44,7 @@ static bool add_partitions(struct broker_exchange *exchange, uint32_t count,
 static bool fill_topic(struct broker_exchange *exchange, const struct topic *found,
                        struct kafka_metadata_topic *topic)
 {
-    struct spool_topic view = spool_topic_view(found);
+    struct store_topic view = topic_view(found);
     topic->name = broker_copy(exchange, view.name);
     if (!topic->name.data)
         return false;
@@ -56,7 +56,7 @@ static bool fill_topic(struct broker_exchange *exchange, const struct topic *fou
     return add_partitions(exchange, view.partitions, topic);
 }
 
-static void created(struct spool_waiter *waiter, enum error error);
+static void created(struct store_waiter *waiter, enum error error);
 
 // A topic id takes precedence: the Java client sends an empty name with it, not a null one.
 static bool is_by_id(const struct kafka_metadata_request_topic *asked)
@@ -94,30 +94,30 @@ static int16_t handle_missing(struct metadata *metadata,
         return KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION;
     if (broker_check_topic(metadata->exchange, CONFIG_RIGHT_ADMIN, asked->name))
         return KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED;
-    struct spool_topic topic =
-        broker_new_topic(spool_defaults(options->spool), asked->name, options->partitions);
+    struct store_topic topic = broker_new_topic(partitions_defaults(options->store->partitions),
+                                                asked->name, options->partitions);
     metadata->created.done = created;
     return error_of_creation(asked->name,
-                             spool_create_topic(options->spool, &topic, &metadata->created));
+                             store_create_topic(options->store, &topic, &metadata->created));
 }
 
 // Looks at the requested topics from metadata->next on. False: it waits for one to be created.
 static bool look_at_asked(struct metadata *metadata)
 {
     struct broker_exchange *exchange = metadata->exchange;
-    const struct spool *spool = exchange->broker->options.spool;
+    const struct store *store = exchange->broker->options.store;
     const struct kafka_metadata_request *request = exchange->request.metadata;
     for (; metadata->next < request->topics.count; metadata->next++) {
         if (metadata->keys[metadata->next].repeats)
             continue;
         struct kafka_metadata_topic *topic = &metadata->topics[metadata->answer.topics.count];
         const struct kafka_metadata_request_topic *asked = &request->topics.items[metadata->next];
-        const struct topic *found = is_by_id(asked)
-                                        ? spool_find_topic_id(spool, asked->topic_id.bytes)
-                                        : spool_find_topic(spool, asked->name);
+        const struct topic *found =
+            is_by_id(asked) ? partitions_find_topic_id(store->partitions, asked->topic_id.bytes)
+                            : partitions_find_topic(store->partitions, asked->name);
         topic->name = is_by_id(asked) ? span_of(NULL, 0) : asked->name;
         topic->topic_id = asked->topic_id;
-        struct span name = found ? spool_topic_view(found).name : topic->name;
+        struct span name = found ? topic_view(found).name : topic->name;
         if (name.data && broker_check_topic(exchange, CONFIG_RIGHT_DESCRIBE, name))
             topic->error_code = KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED;
         else if (found)
@@ -141,7 +141,7 @@ static void go_on(struct metadata *metadata)
         broker_answer(metadata->exchange, &metadata->answer, 0);
 }
 
-static void created(struct spool_waiter *waiter, enum error error)
+static void created(struct store_waiter *waiter, enum error error)
 {
     struct metadata *metadata = CONTAINER_OF(waiter, struct metadata, created);
     if (error) {
@@ -175,9 +175,9 @@ static bool add_all(struct broker_exchange *exchange, struct kafka_metadata_topi
     uint32_t place = 0;
     *count = 0;
     const struct topic *topic;
-    while ((topic = spool_next_topic(exchange->broker->options.spool, &place)))
+    while ((topic = partitions_next_topic(exchange->broker->options.store->partitions, &place)))
         if (principal_may(exchange->principal, CONFIG_RIGHT_DESCRIBE, CONFIG_TOPIC,
-                          spool_topic_view(topic).name) &&
+                          topic_view(topic).name) &&
             !fill_topic(exchange, topic, &topics[(*count)++]))
             return false;
     return true;
@@ -190,7 +190,8 @@ void broker_metadata(struct broker_exchange *exchange)
     const struct kafka_metadata_request *request = exchange->request.metadata;
     bool all = !request->topics.items ||
                (exchange->request.header.version == 0 && request->topics.count == 0);
-    uint32_t count = all ? spool_topic_count(options->spool) : request->topics.count;
+    uint32_t count =
+        all ? partitions_topic_count(options->store->partitions) : request->topics.count;
     struct metadata *metadata = broker_take(exchange, sizeof(*metadata));
     struct kafka_metadata_broker *node = broker_array(exchange, metadata_broker, 1);
     struct kafka_metadata_topic *topics = broker_array(exchange, metadata_topic, count);

@@ -19,7 +19,7 @@ static bool check_name(struct change *change, const struct request_key *key)
                       "Topic name '%.*s' is invalid. Use 1 to 249 ASCII letters, digits, '.', '_' "
                       "and '-', other than '.' and '..'.",
                       BROKER_QUOTED(key->name));
-    else if (spool_find_topic(change_spool(change), key->name))
+    else if (partitions_find_topic(change_store(change)->partitions, key->name))
         change_refuse(change, KAFKA_ERROR_TOPIC_ALREADY_EXISTS, "Topic '%.*s' already exists.",
                       BROKER_QUOTED(key->name));
     else if (broker_is_internal(key->name))
@@ -88,15 +88,16 @@ static uint32_t count_partitions(struct change *change, const struct kafka_creat
 }
 
 // The Java client reads the list of settings unless topic_config_error_code is set.
-static void describe_created(struct broker_exchange *exchange, const struct spool_topic *topic,
+static void describe_created(struct broker_exchange *exchange, const struct store_topic *topic,
                              const struct topic_settings *settings,
                              struct kafka_created_topic *result)
 {
     if (exchange->request.header.version < CONFIGS_VERSION)
         return;
-    const struct topic *created = spool_find_topic(exchange->broker->options.spool, topic->name);
+    const struct topic *created =
+        partitions_find_topic(exchange->broker->options.store->partitions, topic->name);
     if (created)
-        memcpy(result->topic_id.bytes, spool_topic_view(created).id, sizeof(result->topic_id));
+        memcpy(result->topic_id.bytes, topic_view(created).id, sizeof(result->topic_id));
     result->num_partitions = (int32_t)topic->partitions;
     result->replication_factor = 1;
     if (!configs_describe_created(exchange, settings, result))
@@ -109,9 +110,9 @@ static void create_topic(struct change *change, uint32_t item)
     const struct kafka_create_topics_request *request = changes->exchange->request.create_topics;
     const struct kafka_creatable_topic *asked = &request->topics.items[item];
     struct kafka_created_topic *result = (struct kafka_created_topic *)changes->results + item;
-    struct spool_topic topic = {.name = asked->name};
+    struct store_topic topic = {.name = asked->name};
     struct topic_settings settings;
-    uint8_t stored[SPOOL_SETTINGS_MAX];
+    uint8_t stored[STORE_SETTINGS_MAX];
     result->name = asked->name;
     change->error_code = &result->error_code;
     change->error_message = &result->error_message;
@@ -120,13 +121,13 @@ static void create_topic(struct change *change, uint32_t item)
         !configs_accept(change, &topic, &settings))
         return;
     topic.partitions = count_partitions(change, asked);
-    topic_settings_inherit(&settings, spool_defaults(change_spool(change)), NULL);
+    topic_settings_inherit(&settings, partitions_defaults(change_store(change)->partitions), NULL);
     topic_settings_store(&settings, &topic, stored);
     if (topic.partitions == 0 || !change_fits(change, &topic, KAFKA_ERROR_INVALID_PARTITIONS))
         return;
     enum error error = ERROR_NONE;
     if (!request->validate_only) {
-        error = spool_create_topic(change_spool(change), &topic, &change->waiter);
+        error = store_create_topic(change_store(change), &topic, &change->waiter);
         change_submit(change, error);
     }
     if (!error)
@@ -159,12 +160,13 @@ static bool resolve_id(struct change *change, struct kafka_deleted_topic *result
                              "Give either the topic's name or its id.");
     if (!has_id)
         return true;
-    const struct topic *topic = spool_find_topic_id(change_spool(change), result->topic_id.bytes);
+    const struct topic *topic =
+        partitions_find_topic_id(change_store(change)->partitions, result->topic_id.bytes);
     if (!topic)
         return change_refuse(change, KAFKA_ERROR_UNKNOWN_TOPIC_ID, "No topic has this id.");
-    if (!change_is_authorized(change, spool_topic_view(topic).name))
+    if (!change_is_authorized(change, topic_view(topic).name))
         return false; // before the response has the name
-    result->name = broker_copy(change->changes->exchange, spool_topic_view(topic).name);
+    result->name = broker_copy(change->changes->exchange, topic_view(topic).name);
     return true;
 }
 
@@ -192,8 +194,9 @@ static void delete_topic(struct change *change, uint32_t item)
         resolve_id(change, result) ? change_find_topic(change, result->name) : NULL;
     if (!topic)
         return;
-    memcpy(result->topic_id.bytes, spool_topic_view(topic).id, sizeof(result->topic_id));
-    enum error error = spool_delete_topic(change_spool(change), result->name, &change->waiter);
+    memcpy(result->topic_id.bytes, topic_view(topic).id, sizeof(result->topic_id));
+    enum error error =
+        partitions_delete_topic(change_store(change)->partitions, result->name, &change->waiter);
     change_submit(change, error);
     if (!error)
         coordinator_forget_topic(changes->coordinator, result->name);
@@ -259,12 +262,12 @@ static void add_partitions(struct change *change, uint32_t item)
     const struct topic *found = change_find_topic(change, asked->name);
     if (!found)
         return;
-    struct spool_topic topic = spool_topic_view(found);
+    struct store_topic topic = topic_view(found);
     if (!check_growth(change, asked, topic.partitions))
         return;
     topic.partitions = (uint32_t)asked->count;
     if (change_fits(change, &topic, KAFKA_ERROR_INVALID_PARTITIONS) && !request->validate_only)
-        change_submit(change, spool_change_topic(change_spool(change), &topic, &change->waiter));
+        change_submit(change, store_change_topic(change_store(change), &topic, &change->waiter));
 }
 
 void broker_create_partitions(struct broker_exchange *exchange)

@@ -16,13 +16,13 @@ uint32_t lending_most(const struct lending *lending);
 bool lending_is_scarce(const struct lending *lending);
 
 // Keeps what was read until lending_end(). False: that is more than answers may, and it is ended.
-bool lending_begin(struct lending *lending, struct spool_read *read);
-void lending_end(struct lending *lending, struct spool_read *read);
+bool lending_begin(struct lending *lending, struct store_read *read);
+void lending_end(struct lending *lending, struct store_read *read);
 
 // Validates the records of a batch, and sets the answer's error if they are refused. ERROR_FULL:
 // there is no memory to decompress them now.
 enum error produce_check(struct broker_data *data, struct broker_exchange *exchange,
-                         const struct spool_topic *topic, const struct batch *batch,
+                         const struct store_topic *topic, const struct batch *batch,
                          struct kafka_produce_response_partition *answer);
 
 // Logs that the client uses message format 0 or 1, once for each address and client id.

@@ -10,7 +10,7 @@
 #define TOPIC_NAME_MAX 249u
 
 struct fed {
-    struct spool_append append; // first; the log's, as the next two
+    struct store_append append; // first; the log's, as the next two
     struct feed *feed;          //
     bool under_way;             // it is being appended
     _Atomic bool given;         // whose all below is: the log's, or the other thread's
@@ -21,10 +21,10 @@ struct fed {
 };
 
 struct feed {
-    struct spool *spool;
+    struct store *store;
     void (*wake)(void *context);
     void *context;
-    struct spool_waiter waiter; // for room, or for a topic
+    struct store_waiter waiter; // for room, or for a topic
     bool waiting;
     uint32_t next;         // batch to append
     _Atomic uint64_t lost; // records; writer: the log's thread
@@ -47,7 +47,7 @@ static void give_back(struct fed *fed, enum error error)
     atomic_store_explicit(&fed->given, false, memory_order_release);
 }
 
-static void appended(struct spool_append *append, enum error error)
+static void appended(struct store_append *append, enum error error)
 {
     give_back((struct fed *)append, error);
 }
@@ -58,28 +58,29 @@ static enum error append(struct fed *fed, struct partition *partition)
     struct batch batch;
     CHECK(batch_read_produced(&cursor, &batch) == BATCH_OK);
     fed->append.done = appended;
-    return spool_append(fed->feed->spool, partition, &batch, &fed->append);
+    return store_append(fed->feed->store, partition, &batch, &fed->append);
 }
 
 static enum error make_topic(struct feed *feed, struct span name)
 {
-    struct spool_topic options = broker_new_topic(spool_defaults(feed->spool), name, 1);
-    options.durability = SPOOL_PROCESS_CRASH;
-    return spool_create_topic(feed->spool, &options, &feed->waiter);
+    struct store_topic options =
+        broker_new_topic(partitions_defaults(feed->store->partitions), name, 1);
+    options.durability = STORE_PROCESS_CRASH;
+    return store_create_topic(feed->store, &options, &feed->waiter);
 }
 
 // False: it waits, and this batch comes again.
 static bool take(struct feed *feed, struct fed *fed)
 {
     struct span topic = span_of(fed->topic, fed->topic_size);
-    struct partition *partition = spool_partition(feed->spool, topic, 0);
+    struct partition *partition = partitions_find(feed->store->partitions, topic, 0);
     enum error error = ERROR_NONE;
     if (!partition)
         error = make_topic(feed, topic);
     else if (fed->size > 0)
         error = append(fed, partition);
     if (error == ERROR_FULL)
-        spool_wait_for_room(feed->spool, &feed->waiter);
+        journal_wait_for_room(feed->store->journal, &feed->waiter);
     feed->waiting = error == ERROR_FULL || (!partition && !error);
     if (feed->waiting)
         return false;
@@ -99,20 +100,20 @@ void feed_turn(struct feed *feed)
     }
 }
 
-static void go_on(struct spool_waiter *waiter, enum error error)
+static void go_on(struct store_waiter *waiter, enum error error)
 {
     struct feed *feed = CONTAINER_OF(waiter, struct feed, waiter);
     feed->waiting = false;
     feed_turn(feed); // hears of the error, too
 }
 
-enum error feed_create(struct spool *spool, void (*wake)(void *context), void *context,
+enum error feed_create(struct store *store, void (*wake)(void *context), void *context,
                        struct feed **feed)
 {
     struct feed *made = calloc(1, sizeof(*made));
     if (!made)
         return ERROR_NO_MEMORY;
-    made->spool = spool;
+    made->store = store;
     made->wake = wake;
     made->context = context;
     made->waiter.done = go_on;

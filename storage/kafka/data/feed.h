@@ -4,7 +4,7 @@
 // thread keeps its records, or loses them.
 #pragma once
 
-#include "storage/log/spool.h"
+#include "storage/log/store.h"
 
 #define FEED_BATCHES    16u
 #define FEED_BATCH_SIZE (160u << 10) // bytes, at most
@@ -12,7 +12,7 @@
 struct feed;
 
 // `wake` is called by the other thread: there is something for feed_turn(). ERROR_NO_MEMORY.
-enum error feed_create(struct spool *spool, void (*wake)(void *context), void *context,
+enum error feed_create(struct store *store, void (*wake)(void *context), void *context,
                        struct feed **feed);
 // After the log was closed, and when the other thread uses it no more. NULL is allowed.
 void feed_destroy(struct feed *feed);

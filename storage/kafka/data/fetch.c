@@ -73,7 +73,7 @@ static void answer(struct fetch *fetch)
     int64_t budget = CHECKED_MAX;
     for (uint32_t i = 0; i < fetch->part_count; i++) {
         struct part *part = fetch->parts[i];
-        spool_unwatch(&part->watch);
+        partition_unwatch(&part->watch);
         fetch_collect(part);
         if (fetch->exchange->is_local)
             fetch_check(fetch->data, fetch->exchange, part->answer, &part->replacement, &budget);
@@ -91,7 +91,7 @@ static void add_changed(struct part *part)
     part->fetch->changed = part;
 }
 
-static void watched(struct spool_watch *watch)
+static void watched(struct store_watch *watch)
 {
     struct part *part = CONTAINER_OF(watch, struct part, watch);
     add_changed(part);
@@ -149,34 +149,35 @@ static struct partition *find_partition(const struct broker_exchange *exchange,
                                         int32_t index,
                                         struct kafka_fetch_response_partition *answer)
 {
-    struct spool *spool = exchange->broker->options.spool;
+    struct store *store = exchange->broker->options.store;
     struct span name = asked->name;
     if (exchange->request.header.version >= NAMES_BY_ID) {
-        const struct topic *topic = spool_find_topic_id(spool, asked->topic_id.bytes);
+        const struct topic *topic =
+            partitions_find_topic_id(store->partitions, asked->topic_id.bytes);
         answer->error_code = KAFKA_ERROR_UNKNOWN_TOPIC_ID;
         if (!topic)
             return NULL;
-        name = spool_topic_view(topic).name;
+        name = topic_view(topic).name;
     }
     answer->error_code = broker_check_topic(exchange, CONFIG_RIGHT_READ, name);
     if (answer->error_code)
         return NULL;
     answer->error_code = KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION;
-    return spool_partition(spool, name, (uint32_t)index);
+    return partitions_find(store->partitions, name, (uint32_t)index);
 }
 
 // Queues one partition, which is watched from before its reads on: it may be gone meanwhile.
 static void begin_part(struct part *part)
 {
     struct fetch *fetch = part->fetch;
-    spool_unwatch(&part->watch);
+    partition_unwatch(&part->watch);
     part->partition =
         find_partition(fetch->exchange, part->topic, part->asked->index, part->answer);
     if (part->partition) {
-        part->life = spool_partition_life(part->partition);
+        part->life = partition_life(part->partition);
         part->answer->error_code = broker_check_epoch(part->asked->current_leader_epoch);
         part->watch.called = watched;
-        spool_watch(part->partition, &part->watch);
+        partition_watch(part->partition, &part->watch);
     }
     fetch->failed |= part->answer->error_code != KAFKA_ERROR_NONE;
     fetch_queue(part);
@@ -241,7 +242,7 @@ static bool prepare_topic(struct fetch *fetch, const struct kafka_fetch_request_
                               .topic = topic,
                               .asked = asked,
                               .answer = told,
-                              .life = spool_partition_life(partition)};
+                              .life = partition_life(partition)};
         fetch->parts[fetch->part_count++] = *place = part;
     }
     return true;
@@ -345,7 +346,7 @@ void broker_fetch_end(struct broker_exchange *exchange)
 {
     const struct fetch *fetch = exchange->state;
     for (uint32_t i = 0; fetch && i < fetch->part_count; i++) {
-        spool_unwatch(&fetch->parts[i]->watch);
+        partition_unwatch(&fetch->parts[i]->watch);
         fetch_release(fetch->parts[i]);
     }
 }

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "storage/kafka/data/fetch_priv.h"
-#include "storage/log/isolation.h"
+#include "storage/log/partitions/isolation.h"
 #include "storage/record/marker.h"
 
 #define CAPACITY_MIN 16u
@@ -55,15 +55,15 @@ static int by_offset(const void *one, const void *other)
     return (a->first_offset > b->first_offset) - (a->first_offset < b->first_offset);
 }
 
-bool fetch_list_aborted(struct broker_exchange *exchange, const struct spool_read *read,
+bool fetch_list_aborted(struct broker_exchange *exchange, const struct store_read *read,
                         struct aborted_list *list)
 {
-    if (read->count == 0 || (isolation_aborted(read->spool)->count == 0 && list->count == 0))
+    if (read->count == 0 || (isolation_aborted(read->partitions)->count == 0 && list->count == 0))
         return true;
     for (const struct span *piece = read->pieces; piece < read->pieces + read->count; piece++)
         for (size_t at = 0; at < piece->size; at += batch_size_at(piece->data + at)) {
             const struct batch batch = batch_header_at(piece->data + at);
-            if ((isolation_is_aborted(read->spool, read->partition, &batch) ||
+            if ((isolation_is_aborted(read->partitions, read->partition, &batch) ||
                  marker_is_abort(&batch)) &&
                 !add_batch(exchange, list, &batch))
                 return false;

@@ -23,7 +23,7 @@ static bool is_malformed(struct broker_data *data, const struct batch *batch, in
     while (!error)
         error = record_next(&reader, &record);
     if (extent)
-        spool_release(extent);
+        partitions_release(extent);
     return error == ERROR_INVALID || error == ERROR_UNSUPPORTED;
 }
 

@@ -13,14 +13,14 @@ struct aborted_list {
 
 // One of the consecutive reads of a partition.
 struct part_read {
-    struct spool_read read; // first
+    struct store_read read; // first
     struct part *part;
     struct part_read *next;
 };
 
 struct part {
     struct part_read first, *last; // the reads after `last` are empty, and are used again
-    struct spool_watch watch;
+    struct store_watch watch;
     struct fetch *fetch;
     struct partition *partition; // deleted unless it still has this `life`
     uint32_t life;
@@ -31,7 +31,7 @@ struct part {
     struct span replacement; // for fetch_check()
     struct aborted_list aborted;
     uint64_t offset;  // where the next read begins
-    uint64_t merges;  // spool_figures.merges when the last read ended
+    uint64_t merges;  // store_figures.merges when the last read ended
     uint32_t bytes;   // that were found
     uint32_t planned; // bytes that the read in flight may add
     bool changed;
@@ -83,7 +83,7 @@ void fetch_check(struct broker_data *data, struct broker_exchange *exchange,
                  int64_t *budget);
 
 // Adds the aborted transactions of a read that has just ended. Returns false without memory.
-bool fetch_list_aborted(struct broker_exchange *exchange, const struct spool_read *read,
+bool fetch_list_aborted(struct broker_exchange *exchange, const struct store_read *read,
                         struct aborted_list *list);
 
 // Lends the complete list to the response. NULL is an empty list.

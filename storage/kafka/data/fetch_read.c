@@ -1,10 +1,10 @@
 // Gathers the records of a Fetch response, on the log's thread.
 //
 // Each read reserves the bytes that can follow its offset, and returns what it does not use to the
-// queued partitions. A read ends with its segment or after SPOOL_PIECES pieces, so further reads
+// queued partitions. A read ends with its segment or after STORE_PIECES pieces, so further reads
 // continue it until the partition's limit is reached.
 #include "storage/kafka/data/fetch_priv.h"
-#include "storage/log/isolation.h"
+#include "storage/log/partitions/isolation.h"
 
 #define READS_MAX   64U // in flight for one response
 #define REST_SHARE  32U // the last 1/32 of a partition's limit is not worth another read
@@ -38,9 +38,9 @@ static void push(struct part *part)
     part->fetch->queued = part;
 }
 
-static struct spool_offsets report_offsets(struct part *part)
+static struct store_offsets report_offsets(struct part *part)
 {
-    struct spool_offsets offsets = spool_offsets(part->partition);
+    struct store_offsets offsets = partition_offsets(part->partition);
     part->answer->high_watermark = (int64_t)offsets.next;
     part->answer->last_stable_offset = (int64_t)offsets.stable;
     part->answer->log_start_offset = (int64_t)offsets.first;
@@ -74,8 +74,8 @@ void fetch_release(struct part *part)
 // sent.
 static bool isolate(struct part *part)
 {
-    struct spool_read *read = &part->last->read;
-    uint64_t merges = spool_figures(read->spool)->merges;
+    struct store_read *read = &part->last->read;
+    uint64_t merges = isolation_merges(read->partitions);
     // Compaction may have removed the marker of an aborted batch that the response already has. The
     // consumer would then drop that producer's committed batches too.
     if (part->aborted.unended > 0 && merges != part->merges)
@@ -89,7 +89,7 @@ static bool isolate(struct part *part)
 static void advance(struct part *part)
 {
     struct fetch *fetch = part->fetch;
-    const struct spool_read *read = &part->last->read;
+    const struct store_read *read = &part->last->read;
     for (uint32_t i = 0; i < read->count; i++) {
         part->bytes += (uint32_t)read->pieces[i].size;
         fetch->bytes += read->pieces[i].size;
@@ -116,25 +116,25 @@ static void advance(struct part *part)
 static void end_read(struct part *part, enum error error)
 {
     struct fetch *fetch = part->fetch;
-    struct spool_read *read = &part->last->read;
+    struct store_read *read = &part->last->read;
     fetch->planned -= part->planned;
     if (!error && read->count == 0)
         set_backlog(part, false); // only a gap is left
     if (part->bytes > 0) {
-        spool_read_limit(read, part->planned);
+        partition_read_limit(read, part->planned);
     } else if (error && error != ERROR_FULL) {
         part->answer->error_code = kafka_error_of(error);
         fetch->failed = true;
     }
     if (reads_committed(fetch) && !isolate(part))
-        spool_read_end(read);
+        partition_read_end(read);
     if (!lending_begin(fetch->lending, read) && part->bytes == 0)
         fetch->data->withheld++;
     if (read->count > 0)
         advance(part);
 }
 
-static void read_done(struct spool_read *read, enum error error)
+static void read_done(struct store_read *read, enum error error)
 {
     struct part *part = ((struct part_read *)read)->part;
     part->fetch->under_way--;
@@ -145,15 +145,15 @@ static void read_done(struct spool_read *read, enum error error)
 // Handles the first queued part. Returns false if its share depends on the reads in flight.
 static bool read_next(struct fetch *fetch)
 {
-    struct spool *spool = fetch->exchange->broker->options.spool;
+    struct store *store = fetch->exchange->broker->options.store;
     struct part *part = fetch->queued;
-    if (fetch->bytes >= fetch->bytes_max || spool_partition_life(part->partition) != part->life) {
+    if (fetch->bytes >= fetch->bytes_max || partition_life(part->partition) != part->life) {
         fetch->queued = part->next_queued;
         return true;
     }
     uint64_t left = fetch->bytes_max - MIN(fetch->bytes + fetch->planned, fetch->bytes_max);
-    uint64_t wanted =
-        spool_bytes_after(spool, part->partition, part->offset, limit_of(part) - part->bytes);
+    uint64_t wanted = partition_bytes_after(store->partitions, part->partition, part->offset,
+                                            limit_of(part) - part->bytes);
     if (wanted > left && fetch->under_way > 0)
         return false;
     fetch->queued = part->next_queued;
@@ -166,10 +166,12 @@ static bool read_next(struct fetch *fetch)
     // read-ahead.
     uint32_t size = (uint32_t)MIN(limit_of(part), part->bytes + left);
     enum error error;
-    if (spool_read_shared(spool, part->partition, part->offset, size, &part->last->read, &error)) {
+    if (partition_read_shared(store->partitions, part->partition, part->offset, size,
+                              &part->last->read, &error)) {
         end_read(part, error);
     } else {
-        fetch->disk_bytes += part->bytes > 0 ? MIN(size, spool_limits(spool).segment_size) : 0;
+        fetch->disk_bytes +=
+            part->bytes > 0 ? MIN(size, space_limits(store->cleaner).segment_size) : 0;
         fetch->under_way++;
     }
     return true;

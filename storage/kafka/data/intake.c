@@ -10,9 +10,9 @@
 #define LOOKAHEAD_GROWTH 4U
 #define SPARE_SIZE_MAX   (1U << 20) // a larger request hides the cost of malloc()
 
-struct intake *intake_create(struct spool *spool, uint32_t size, struct intake **spare)
+struct intake *intake_create(struct store *store, uint32_t size, struct intake **spare)
 {
-    size_t head = sizeof(struct intake) + size / INTAKE_BATCH_MIN * sizeof(struct spool_slot);
+    size_t head = sizeof(struct intake) + size / INTAKE_BATCH_MIN * sizeof(struct store_slot);
     struct intake *intake = *spare;
     if (intake && intake->size / INTAKE_BATCH_MIN == size / INTAKE_BATCH_MIN)
         *spare = NULL;
@@ -20,7 +20,7 @@ struct intake *intake_create(struct spool *spool, uint32_t size, struct intake *
         intake = malloc(head + (size | (INTAKE_BATCH_MIN - 1)));
     if (!intake)
         return NULL;
-    *intake = (struct intake){.spool = spool,
+    *intake = (struct intake){.store = store,
                               .bytes = (uint8_t *)intake + head,
                               .size = size,
                               .lookahead = LOOKAHEAD_MIN * LOOKAHEAD_GROWTH,
@@ -32,7 +32,7 @@ struct intake *intake_create(struct spool *spool, uint32_t size, struct intake *
 void intake_destroy(struct intake *intake, struct intake **spare)
 {
     for (uint32_t i = 0; i < intake->slot_count; i++)
-        spool_slot_close(&intake->slots[i]);
+        slot_close(&intake->slots[i]);
     if (intake->size > SPARE_SIZE_MAX)
         return free(intake);
     free(*spare);
@@ -41,7 +41,7 @@ void intake_destroy(struct intake *intake, struct intake **spare)
 
 struct iovec intake_place(const struct intake *intake)
 {
-    const struct spool_slot *slot = intake->filling;
+    const struct store_slot *slot = intake->filling;
     uint32_t left = intake->stop - intake->received;
     return (struct iovec){slot ? slot->bytes + slot->size - left : intake->bytes + intake->received,
                           left};
@@ -51,13 +51,14 @@ static bool open_slot(struct intake *intake, size_t position, size_t size)
 {
     const struct kafka_scan *scan = &intake->scan;
     struct partition *partition =
-        size < INTAKE_BATCH_MIN ? NULL
-                                : spool_partition(intake->spool, scan->topic, scan->partition);
+        size < INTAKE_BATCH_MIN
+            ? NULL
+            : partitions_find(intake->store->partitions, scan->topic, scan->partition);
     if (!partition)
         return false;
-    struct spool_slot *slot = intake->filling = &intake->slots[intake->slot_count++];
-    *slot = (struct spool_slot){.spare = intake->bytes + position, .size = (uint32_t)size};
-    spool_slot_open(intake->spool, partition, slot);
+    struct store_slot *slot = intake->filling = &intake->slots[intake->slot_count++];
+    *slot = (struct store_slot){.spare = intake->bytes + position, .size = (uint32_t)size};
+    slot_open(intake->store->partitions, partition, slot);
     if (slot->bytes != slot->spare)
         memcpy(slot->bytes, slot->spare, intake->received - position);
     intake->stop = (uint32_t)(position + size);

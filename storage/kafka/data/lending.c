@@ -53,7 +53,7 @@ bool lending_is_scarce(const struct lending *lending)
 }
 
 // Of all memory that a read has: 1 use more, or -1.
-static void count(struct lending *lending, const struct spool_read *read, int32_t by)
+static void count(struct lending *lending, const struct store_read *read, int32_t by)
 {
     for (uint32_t i = 0; i < read->count; i++) {
         size_t from = (size_t)(read->pieces[i].data - lending->memory);
@@ -67,7 +67,7 @@ static void count(struct lending *lending, const struct spool_read *read, int32_
     }
 }
 
-bool lending_begin(struct lending *lending, struct spool_read *read)
+bool lending_begin(struct lending *lending, struct store_read *read)
 {
     uint32_t before = lending->chunks;
     count(lending, read, 1);
@@ -77,11 +77,11 @@ bool lending_begin(struct lending *lending, struct spool_read *read)
     return false;
 }
 
-void lending_end(struct lending *lending, struct spool_read *read)
+void lending_end(struct lending *lending, struct store_read *read)
 {
     if (read->count == 0)
         return;
     count(lending, read, -1);
-    spool_read_end(read);
+    partition_read_end(read);
     may_free(lending);
 }

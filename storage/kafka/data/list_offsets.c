@@ -12,7 +12,7 @@
 struct listing;
 
 struct part {
-    struct spool_find find; // first
+    struct store_find find; // first
     struct listing *listing;
     struct span topic;
     const struct kafka_list_offsets_request_partition *asked;
@@ -47,14 +47,14 @@ static void set_offset(struct part *part, uint64_t offset)
 
 static struct partition *partition_of(const struct part *part)
 {
-    struct spool *spool = part->listing->exchange->broker->options.spool;
-    return spool_partition(spool, part->topic, (uint32_t)part->asked->index);
+    struct store *store = part->listing->exchange->broker->options.store;
+    return partitions_find(store->partitions, part->topic, (uint32_t)part->asked->index);
 }
 
 // Returns the end of what the client may read.
 static uint64_t end_offset(const struct part *part, const struct partition *partition)
 {
-    struct spool_offsets offsets = spool_offsets(partition);
+    struct store_offsets offsets = partition_offsets(partition);
     int8_t isolation = part->listing->exchange->request.list_offsets->isolation_level;
     return isolation == BROKER_READ_COMMITTED ? offsets.stable : offsets.next;
 }
@@ -87,7 +87,7 @@ static void take_result(struct part *part, enum error error)
 // bisection read nothing, because the log knows the highest timestamp of each segment.
 static void search(struct part *part)
 {
-    struct spool *spool = part->listing->exchange->broker->options.spool;
+    struct store *store = part->listing->exchange->broker->options.store;
     while (part->low_ms < part->end_ms) {
         struct partition *partition = partition_of(part); // it may be deleted during a read
         enum error error;
@@ -95,14 +95,15 @@ static void search(struct part *part)
             part->answer->error_code = KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION;
             break;
         }
-        if (!spool_find_time(spool, partition, middle_ms(part), &part->find, &error))
+        if (!partition_find_time(store->partitions, partition, middle_ms(part), &part->find,
+                                 &error))
             return;
         take_result(part, error);
     }
     answer_when_done(part->listing);
 }
 
-static void found(struct spool_find *find, enum error error)
+static void found(struct store_find *find, enum error error)
 {
     take_result((struct part *)find, error);
     search((struct part *)find);
@@ -143,7 +144,7 @@ static bool list_partition(struct part *part, const struct request_key *key)
     if (timestamp == EARLIEST || timestamp == EARLIEST_LOCAL || timestamp == LATEST) {
         const struct partition *partition = partition_of(part);
         set_offset(part, timestamp == LATEST ? end_offset(part, partition)
-                                             : spool_offsets(partition).first);
+                                             : partition_offsets(partition).first);
         return false;
     }
     part->low_ms = timestamp == MAX_TIMESTAMP ? 0 : (uint64_t)timestamp;
@@ -228,7 +229,7 @@ void broker_offset_for_leader_epoch(struct broker_exchange *exchange)
 {
     const struct kafka_offset_for_leader_epoch_request *request =
         exchange->request.offset_for_leader_epoch;
-    struct spool *spool = exchange->broker->options.spool;
+    struct store *store = exchange->broker->options.store;
     struct kafka_offset_for_leader_epoch_response answer =
         kafka_offset_for_leader_epoch_response_default;
     struct kafka_epoch_response_topic *topics =
@@ -246,8 +247,8 @@ void broker_offset_for_leader_epoch(struct broker_exchange *exchange)
         KAFKA_ARRAY_SET(topics[i].partitions, partitions, asked->partitions.count);
         int16_t denied = broker_check_topic(exchange, CONFIG_RIGHT_DESCRIBE, asked->name);
         for (uint32_t k = 0; k < asked->partitions.count; k++) {
-            const struct partition *partition =
-                spool_partition(spool, asked->name, (uint32_t)asked->partitions.items[k].index);
+            const struct partition *partition = partitions_find(
+                store->partitions, asked->name, (uint32_t)asked->partitions.items[k].index);
             partitions[k].index = asked->partitions.items[k].index;
             partitions[k].error_code =
                 denied ? denied : (int16_t)KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION;
@@ -259,7 +260,7 @@ void broker_offset_for_leader_epoch(struct broker_exchange *exchange)
             if (partitions[k].error_code || asked->partitions.items[k].leader_epoch != 0)
                 continue;
             partitions[k].leader_epoch = 0;
-            partitions[k].end_offset = (int64_t)spool_offsets(partition).next;
+            partitions[k].end_offset = (int64_t)partition_offsets(partition).next;
         }
     }
     broker_answer(exchange, &answer, 0);

@@ -10,11 +10,11 @@
 struct produce;
 
 struct part {
-    struct spool_append append; // first
+    struct store_append append; // first
     struct produce *produce;
     const struct kafka_produce_request_topic *topic;
     const struct kafka_produce_request_partition *asked;
-    struct spool_slot *slot; // has the records in place of `asked`, or NULL: see records_of()
+    struct store_slot *slot; // has the records in place of `asked`, or NULL: see records_of()
     struct kafka_produce_response_partition *answer;
     struct partition *partition; // of the last attempt, if the client may write to it
 };
@@ -22,7 +22,7 @@ struct part {
 struct produce {
     struct broker_data *data;
     struct broker_exchange *exchange;
-    struct spool_waiter waiting; // for room
+    struct store_waiter waiting; // for room
     struct kafka_produce_response answer;
     struct part *parts;
     uint32_t count, next; // parts, and the one to append next
@@ -82,7 +82,7 @@ static void answer_when_done(struct produce *produce)
         broker_answer(exchange, &produce->answer, 0);
 }
 
-static void appended(struct spool_append *append, enum error error)
+static void appended(struct store_append *append, enum error error)
 {
     struct part *part = (struct part *)append;
     set_append_error(part, error);
@@ -120,9 +120,9 @@ static enum error append(struct part *part)
 {
     struct produce *produce = part->produce;
     struct broker_exchange *exchange = produce->exchange;
-    struct spool *spool = exchange->broker->options.spool;
+    struct store *store = exchange->broker->options.store;
     struct partition *partition =
-        spool_partition(spool, part->topic->name, (uint32_t)part->asked->index);
+        partitions_find(store->partitions, part->topic->name, (uint32_t)part->asked->index);
     struct batch batch;
     part->partition = NULL;
     if (broker_check_topic(exchange, CONFIG_RIGHT_WRITE, part->topic->name))
@@ -137,7 +137,8 @@ static enum error append(struct part *part)
         part->partition = partition;
     if (part->answer->error_code || !read_batch(part, &batch))
         return ERROR_NONE;
-    const struct spool_topic topic = spool_topic_view(spool_find_topic(spool, part->topic->name));
+    const struct store_topic topic =
+        topic_view(partitions_find_topic(store->partitions, part->topic->name));
     enum error error = produce_check(produce->data, exchange, &topic, &batch, part->answer);
     if (error || part->answer->error_code)
         return error;
@@ -147,20 +148,20 @@ static enum error append(struct part *part)
                                    part->answer, &joined);
     if (error || part->answer->error_code)
         return error;
-    uint64_t before = spool_offsets(partition).appended;
+    uint64_t before = partition_offsets(partition).appended;
     part->append.done = appended;
-    error = part->slot ? spool_append_received(spool, partition, &batch, part->slot, &part->append)
-                       : spool_append(spool, partition, &batch, &part->append);
+    error = part->slot ? store_append_received(store, partition, &batch, part->slot, &part->append)
+                       : store_append(store, partition, &batch, &part->append);
     if (error == ERROR_FULL)
         return error;
-    if (joined && spool_offsets(partition).appended > before) // not a duplicate
-        joined->end_offset = spool_offsets(partition).appended;
+    if (joined && partition_offsets(partition).appended > before) // not a duplicate
+        joined->end_offset = partition_offsets(partition).appended;
     set_append_error(part, error);
     if (!error) {
         part->answer->base_offset = (int64_t)part->append.first_offset;
         part->answer->log_append_time_ms = part->append.time_ms;
     }
-    part->answer->log_start_offset = (int64_t)spool_offsets(partition).first;
+    part->answer->log_start_offset = (int64_t)partition_offsets(partition).first;
     produce->under_way += !error;
     return ERROR_NONE;
 }
@@ -172,9 +173,9 @@ static void note_refused(struct part *part)
         return;
     const struct batch batch = batch_header_at(records.data);
     part->append.done = appended;
-    part->produce->under_way +=
-        spool_note_refused(part->produce->exchange->broker->options.spool, part->partition, &batch,
-                           produce_is_retriable(part->answer->error_code), &part->append);
+    part->produce->under_way += partition_note_refused(
+        part->produce->exchange->broker->options.store->partitions, part->partition, &batch,
+        produce_is_retriable(part->answer->error_code), &part->append);
 }
 
 static void out_of_patience(struct timer *timer, uint64_t now_ns, void *context)
@@ -193,10 +194,10 @@ static void wait_for_room(struct produce *produce)
     if (!timer_is_running(&produce->patience))
         timer_start(broker->options.timers, &produce->patience,
                     broker->now_ns + (uint64_t)patience_ms * NANOSECONDS_PER_MILLISECOND);
-    spool_wait_for_room(broker->options.spool, &produce->waiting);
+    journal_wait_for_room(broker->options.store->journal, &produce->waiting);
 }
 
-static void go_on(struct spool_waiter *waiter, enum error error)
+static void go_on(struct store_waiter *waiter, enum error error)
 {
     struct produce *produce = CONTAINER_OF(waiter, struct produce, waiting);
     struct broker_exchange *exchange = produce->exchange;
@@ -210,7 +211,7 @@ static void go_on(struct spool_waiter *waiter, enum error error)
         if (part->answer->error_code)
             note_refused(part);
         if (part->slot)
-            spool_slot_close(part->slot);
+            slot_close(part->slot);
         produce->next++;
     }
     timer_cancel(exchange->broker->options.timers, &produce->patience);

@@ -29,7 +29,7 @@ static int64_t time_limit_ms(const struct topic_settings *settings, enum topic_k
         ->values[topic_settings_has(settings, key) ? key : TOPIC_TIMESTAMP_DIFFERENCE_MAX_MS];
 }
 
-static struct rules rules_of(const struct broker_context *broker, const struct spool_topic *topic)
+static struct rules rules_of(const struct broker_context *broker, const struct store_topic *topic)
 {
     struct rules rules = {.needs_keys = topic->compacted};
     const struct broker_record_rules *further = &broker->options.record_rules;
@@ -118,7 +118,7 @@ static void check_each(struct broker_exchange *exchange, struct record_reader *r
 }
 
 enum error produce_check(struct broker_data *data, struct broker_exchange *exchange,
-                         const struct spool_topic *topic, const struct batch *batch,
+                         const struct store_topic *topic, const struct batch *batch,
                          struct kafka_produce_response_partition *answer)
 {
     const struct rules rules = rules_of(exchange->broker, topic);
@@ -142,7 +142,7 @@ enum error produce_check(struct broker_data *data, struct broker_exchange *excha
     if (!error)
         check_each(exchange, &reader, &rules, answer);
     if (extent)
-        spool_release(extent);
+        partitions_release(extent);
     if (error == ERROR_FULL || error == ERROR_NO_MEMORY)
         return ERROR_FULL;
     if (error == ERROR_TOO_LARGE) {

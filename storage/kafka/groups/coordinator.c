@@ -29,7 +29,7 @@ struct question {
 
 // Records on their way to the log.
 struct storing {
-    struct spool_append append; // first
+    struct store_append append; // first
     struct coordinator *coordinator;
     const struct groups_write *write;
     struct storing *next; // waits for room
@@ -45,9 +45,9 @@ struct coordinator {
     TAILQ_HEAD(, question) deferred; // in the order of arrival
     uint64_t writes_begun, writes_ended;
     struct storing *waiting, **waiting_end; // in the order in which they are to be appended
-    struct spool_waiter room;
+    struct store_waiter room;
     bool waits_for_room;
-    struct spool_waiter created; // the topic
+    struct store_waiter created; // the topic
     bool creating;
     bool busy;
 };
@@ -78,7 +78,7 @@ static void undefer(struct coordinator *coordinator, struct question *question)
     question->after_writes = 0;
 }
 
-static void stored(struct spool_append *append, enum error error)
+static void stored(struct store_append *append, enum error error)
 {
     struct storing *storing = (struct storing *)append;
     struct coordinator *coordinator = storing->coordinator;
@@ -94,14 +94,14 @@ static void stored(struct spool_append *append, enum error error)
     go_on(coordinator);
 }
 
-static void room_made(struct spool_waiter *waiter, enum error error)
+static void room_made(struct store_waiter *waiter, enum error error)
 {
     struct coordinator *coordinator = CONTAINER_OF(waiter, struct coordinator, room);
     coordinator->waits_for_room = false;
     go_on(coordinator);
 }
 
-static void topic_created(struct spool_waiter *waiter, enum error error)
+static void topic_created(struct store_waiter *waiter, enum error error)
 {
     struct coordinator *coordinator = CONTAINER_OF(waiter, struct coordinator, created);
     coordinator->creating = false;
@@ -111,13 +111,14 @@ static void topic_created(struct spool_waiter *waiter, enum error error)
 // The topic's only partition; NULL: it is being made, or `error` says why it is not.
 static struct partition *find_partition(struct coordinator *coordinator, enum error *error)
 {
-    struct spool *spool = coordinator_spool(coordinator);
-    struct partition *partition = spool_partition(spool, span_of_string(SPOOL_OFFSETS_TOPIC), 0);
+    struct store *store = coordinator_store(coordinator);
+    struct partition *partition =
+        partitions_find(store->partitions, span_of_string(STORE_OFFSETS_TOPIC), 0);
     if (partition || coordinator->creating)
         return coordinator->creating ? NULL : partition;
-    const struct spool_topic options = broker_offsets_topic();
+    const struct store_topic options = broker_offsets_topic();
     coordinator->created.done = topic_created;
-    *error = spool_create_topic(spool, &options, &coordinator->created);
+    *error = store_create_topic(store, &options, &coordinator->created);
     coordinator->creating = !*error;
     return NULL;
 }
@@ -125,7 +126,7 @@ static struct partition *find_partition(struct coordinator *coordinator, enum er
 // Appends what waits, in order. What cannot be appended at all fails.
 static void append_waiting(struct coordinator *coordinator)
 {
-    struct spool *spool = coordinator_spool(coordinator);
+    struct store *store = coordinator_store(coordinator);
     struct storing *storing;
     while ((storing = coordinator->waiting) && !coordinator->waits_for_room) {
         enum error error = ERROR_DEVICE;
@@ -135,11 +136,11 @@ static void append_waiting(struct coordinator *coordinator)
         struct cursor cursor = cursor_of(storing->batch);
         struct batch batch;
         if (partition && batch_read(&cursor, &batch) == BATCH_OK)
-            error = spool_append(spool, partition, &batch, &storing->append);
+            error = store_append(store, partition, &batch, &storing->append);
         if (error == ERROR_FULL) {
             coordinator->waits_for_room = true;
             coordinator->room.done = room_made;
-            spool_wait_for_room(spool, &coordinator->room);
+            journal_wait_for_room(store->journal, &coordinator->room);
             return;
         }
         coordinator->waiting = storing->next;
@@ -272,9 +273,9 @@ struct groups *coordinator_groups(const struct coordinator *coordinator)
     return coordinator->groups;
 }
 
-struct spool *coordinator_spool(const struct coordinator *coordinator)
+struct store *coordinator_store(const struct coordinator *coordinator)
 {
-    return coordinator->broker->options.spool;
+    return coordinator->broker->options.store;
 }
 
 void coordinator_forget_topic(struct coordinator *coordinator, struct span topic)
@@ -286,7 +287,7 @@ void coordinator_forget_topic(struct coordinator *coordinator, struct span topic
 static bool has_partition(void *context, struct span topic, int32_t index)
 {
     const struct broker_context *broker = context;
-    return index >= 0 && spool_partition(broker->options.spool, topic, (uint32_t)index);
+    return index >= 0 && partitions_find(broker->options.store->partitions, topic, (uint32_t)index);
 }
 
 struct coordinator *coordinator_create(struct broker_context *broker)
@@ -314,7 +315,7 @@ void coordinator_start(struct coordinator *coordinator)
     const struct broker_context *broker = coordinator->broker;
     const uint64_t now_ms = (uint64_t)broker_unix_ms(broker);
     const uint64_t retention_ms = (uint64_t)groups_options_default.offset_retention_ms;
-    if (spool_aging_time_ms(broker->options.spool, now_ms, retention_ms) < now_ms)
+    if (cleaner_aging_time_ms(broker->options.store->cleaner, now_ms, retention_ms) < now_ms)
         groups_restart_retention(coordinator->groups, (int64_t)now_ms);
     groups_start(coordinator->groups, broker_now(broker));
     go_on(coordinator);

@@ -15,7 +15,7 @@ void coordinator_destroy(struct coordinator *coordinator);
 void coordinator_ask(struct coordinator *coordinator, struct broker_exchange *exchange);
 void coordinator_cancel(struct broker_exchange *exchange);
 struct groups *coordinator_groups(const struct coordinator *coordinator);
-struct spool *coordinator_spool(const struct coordinator *coordinator);
+struct store *coordinator_store(const struct coordinator *coordinator);
 void coordinator_forget_topic(struct coordinator *coordinator, struct span topic);
 void broker_find_coordinator(struct broker_exchange *exchange);
 

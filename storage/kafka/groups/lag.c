@@ -3,17 +3,17 @@
 #include "storage/kafka/groups/coordinator.h"
 #include "storage/kafka/groups/groups_priv.h"
 
-static uint64_t visit_topic(const struct spool *spool, const struct group_topic *topic,
+static uint64_t visit_topic(const struct store *store, const struct group_topic *topic,
                             const struct lag_visitor *visitor)
 {
     uint64_t total = 0;
     for (uint32_t i = 0; i < topic->count; i++) {
         const struct topic_offset *committed = &topic->offsets[i];
         const struct partition *partition =
-            spool_partition(spool, topic->name.text, (uint32_t)committed->index);
+            partitions_find(store->partitions, topic->name.text, (uint32_t)committed->index);
         if (!partition || committed->offset < 0) // clients commit -1 to mean "no offset"
             continue;
-        struct spool_offsets ends = spool_offsets(partition);
+        struct store_offsets ends = partition_offsets(partition);
         uint64_t from = (uint64_t)committed->offset;
         from = MAX(ends.first, from);
         const struct lag_partition item = {.topic = topic->name.text,
@@ -28,14 +28,14 @@ static uint64_t visit_topic(const struct spool *spool, const struct group_topic 
     return total;
 }
 
-static void visit_group(const struct spool *spool, const struct group *group,
+static void visit_group(const struct store *store, const struct group *group,
                         const struct lag_visitor *visitor)
 {
     struct lag_group item = {.id = group->name.text,
                              .state = group_state_name(group->state),
                              .members = group->member_count};
     for (const struct group_topic *topic = group->topics; topic; topic = topic->next) {
-        uint64_t lag = visit_topic(spool, topic, visitor);
+        uint64_t lag = visit_topic(store, topic, visitor);
         if (visitor->topic)
             visitor->topic(visitor->context, item.id, topic->name.text, lag);
         item.topics++;
@@ -51,5 +51,5 @@ void coordinator_visit_lag(const struct coordinator *coordinator, const struct s
     const struct groups *groups = coordinator_groups(coordinator);
     for (const struct group *group = id ? group_find(groups, *id) : groups->first; group;
          group = id ? NULL : group->next)
-        visit_group(coordinator_spool(coordinator), group, visitor);
+        visit_group(coordinator_store(coordinator), group, visitor);
 }

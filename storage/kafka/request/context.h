@@ -5,7 +5,7 @@
 #include "base/os/clock.h"
 #include "storage/kafka/protocol/codec.h"
 #include "storage/kafka/request/principal.h"
-#include "storage/log/spool.h"
+#include "storage/log/store.h"
 
 struct broker_exchange;
 struct record;
@@ -25,7 +25,7 @@ struct broker_record_rules {
 };
 
 struct broker_options {
-    struct spool *spool;        // borrowed, as all below
+    struct store *store;        // borrowed, as all below
     struct timer_wheel *timers; //
     struct span host;           // advertised to clients; empty: each exchange's `local_host`
     struct span cluster;        // its name

@@ -40,7 +40,7 @@ bool principal_may(const struct principal *principal, enum config_right right,
         return false;
     // The records of this topic show the members and offsets of every group.
     if (right == CONFIG_RIGHT_READ && resource == CONFIG_TOPIC &&
-        span_equal(name, span_of_string(SPOOL_OFFSETS_TOPIC)))
+        span_equal(name, span_of_string(STORE_OFFSETS_TOPIC)))
         return config_log_user_may(principal->user, right, CONFIG_GROUP, all);
     return true;
 }

@@ -40,7 +40,7 @@ static const char *const timestamp_types[] = {"CreateTime", "LogAppendTime", NUL
 static const char *const compressions[] = {"producer", "uncompressed", "gzip", "snappy",
                                            "lz4",      "zstd",         NULL};
 #define WORD(name, word) word,
-static const char *const durabilities[] = {SPOOL_DURABILITY_LIST(WORD) NULL};
+static const char *const durabilities[] = {STORE_DURABILITY_LIST(WORD) NULL};
 #undef WORD
 
 #define KEY(topic, broker, kind) \
@@ -70,7 +70,7 @@ const struct topic_config topic_configs[TOPIC_KEYS] = {
                             .min = -1,
                             .help = "Age at which segments are deleted; -1 is no limit."},
     [TOPIC_DURABILITY] =
-        {KEY("durability", NULL, STRING), .initial = SPOOL_POWER_CUT, .words = durabilities,
+        {KEY("durability", NULL, STRING), .initial = STORE_POWER_CUT, .words = durabilities,
          .help = "The failure that an acknowledged record survives. Specific to Weir."},
     [TOPIC_MAX_MESSAGE_BYTES] = {KEY("max.message.bytes", "message.max.bytes", INT),
                                  .help = "Largest record batch, after compression."},
@@ -180,7 +180,7 @@ static void inherit(struct topic_settings *settings, const struct topic_settings
         settings->values[key] = (int64_t)configured;
 }
 
-void topic_settings_inherit(struct topic_settings *settings, const struct spool_defaults *defaults,
+void topic_settings_inherit(struct topic_settings *settings, const struct store_defaults *defaults,
                             const struct topic_settings *before)
 {
     inherit(settings, before, TOPIC_RETENTION_MS, defaults->retention_ms);
@@ -194,7 +194,7 @@ static void load_option(struct topic_settings *settings, enum topic_key key, int
     settings->given |= (uint64_t)(value != topic_configs[key].initial) << key;
 }
 
-void topic_settings_load(struct topic_settings *settings, const struct spool_topic *topic)
+void topic_settings_load(struct topic_settings *settings, const struct store_topic *topic)
 {
     topic_settings_init(settings);
     for (size_t at = 0, size; at < topic->settings.size; at += size) {
@@ -249,8 +249,8 @@ static size_t stored_size(const struct topic_settings *settings)
     return size;
 }
 
-void topic_settings_store(const struct topic_settings *settings, struct spool_topic *topic,
-                          uint8_t memory[SPOOL_SETTINGS_MAX])
+void topic_settings_store(const struct topic_settings *settings, struct store_topic *topic,
+                          uint8_t memory[STORE_SETTINGS_MAX])
 {
     const int64_t *values = settings->values;
     topic->compacted = values[TOPIC_CLEANUP_POLICY] & POLICY_COMPACT;
@@ -259,7 +259,7 @@ void topic_settings_store(const struct topic_settings *settings, struct spool_to
     topic->stamped = values[TOPIC_TIMESTAMP_TYPE];
     topic->retention_bytes = limit_of(values[TOPIC_RETENTION_BYTES]);
     topic->retention_ms = limit_of(values[TOPIC_RETENTION_MS]);
-    topic->durability = (enum spool_durability)values[TOPIC_DURABILITY];
+    topic->durability = (enum store_durability)values[TOPIC_DURABILITY];
     topic->drops_oldest = values[TOPIC_WHEN_FULL];
     topic->batch_size_max = (uint32_t)option_of(settings, TOPIC_MAX_MESSAGE_BYTES);
     topic->dirty_ppm = (uint32_t)option_of(settings, TOPIC_DIRTY_RATIO);
@@ -268,7 +268,7 @@ void topic_settings_store(const struct topic_settings *settings, struct spool_to
     topic->compaction_lag_max_ms = values[TOPIC_MAX_COMPACTION_LAG_MS] < INT64_MAX
                                        ? (uint64_t)values[TOPIC_MAX_COMPACTION_LAG_MS]
                                        : 0;
-    CHECK(stored_size(settings) <= SPOOL_SETTINGS_MAX);
+    CHECK(stored_size(settings) <= STORE_SETTINGS_MAX);
     size_t size = 0;
     for (enum topic_key key = 0; key < TOPIC_KEYS; key++) {
         if (!topic_settings_has(settings, key))
@@ -464,7 +464,7 @@ bool topic_settings_change(struct topic_settings *settings, enum topic_key key,
     return true;
 }
 
-bool topic_settings_check(const struct topic_settings *settings, const struct spool_limits *limits,
+bool topic_settings_check(const struct topic_settings *settings, const struct store_limits *limits,
                           char *errbuf)
 {
     const int64_t *values = settings->values;
@@ -488,11 +488,11 @@ bool topic_settings_check(const struct topic_settings *settings, const struct sp
     else if (values[TOPIC_MIN_COMPACTION_LAG_MS] > values[TOPIC_MAX_COMPACTION_LAG_MS])
         snprintf(errbuf, ERRBUF_SIZE,
                  "min.compaction.lag.ms must not exceed max.compaction.lag.ms.");
-    else if (flushes && values[TOPIC_DURABILITY] != SPOOL_POWER_CUT)
+    else if (flushes && values[TOPIC_DURABILITY] != STORE_POWER_CUT)
         snprintf(errbuf, ERRBUF_SIZE, "flush.messages and flush.ms need durability=power-cut.");
     else if (values[TOPIC_WHEN_FULL] && !(values[TOPIC_CLEANUP_POLICY] & POLICY_DELETE))
         snprintf(errbuf, ERRBUF_SIZE, "when.full=drop-oldest needs delete in cleanup.policy.");
-    else if (stored_size(settings) > SPOOL_SETTINGS_MAX)
+    else if (stored_size(settings) > STORE_SETTINGS_MAX)
         snprintf(
             errbuf, ERRBUF_SIZE,
             "The topic has too many settings to store. Omit some that have no effect in Weir.");
@@ -502,7 +502,7 @@ bool topic_settings_check(const struct topic_settings *settings, const struct sp
 }
 
 void topic_settings_format(const struct topic_settings *settings, enum topic_key key,
-                           const struct spool_limits *limits, char text[TOPIC_VALUE_SIZE])
+                           const struct store_limits *limits, char text[TOPIC_VALUE_SIZE])
 {
     int64_t value = settings->values[key];
     if (key == TOPIC_MAX_MESSAGE_BYTES &&

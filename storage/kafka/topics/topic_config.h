@@ -4,7 +4,7 @@
 // Each one that was accepted is stored with the topic and reported again. Pure; any thread.
 #pragma once
 
-#include "storage/log/spool.h"
+#include "storage/log/store.h"
 
 #define TOPIC_VALUE_SIZE 32u // bytes of a formatted value, with the terminator
 
@@ -99,16 +99,16 @@ void topic_settings_init(struct topic_settings *settings);
 
 // Fills in the retention that is not set. A topic keeps what it has inherited, because the
 // configured default may have changed since. `before` is NULL for a new topic.
-void topic_settings_inherit(struct topic_settings *settings, const struct spool_defaults *defaults,
+void topic_settings_inherit(struct topic_settings *settings, const struct store_defaults *defaults,
                             const struct topic_settings *before);
 
 // Reads the settings of an existing topic.
-void topic_settings_load(struct topic_settings *settings, const struct spool_topic *topic);
+void topic_settings_load(struct topic_settings *settings, const struct store_topic *topic);
 
 // Writes settings that topic_settings_check() accepts into `topic`, which then borrows `memory`
 // if any of them is set.
-void topic_settings_store(const struct topic_settings *settings, struct spool_topic *topic,
-                          uint8_t memory[SPOOL_SETTINGS_MAX]);
+void topic_settings_store(const struct topic_settings *settings, struct store_topic *topic,
+                          uint8_t memory[STORE_SETTINGS_MAX]);
 
 // The next three return false and write a message to `errbuf` (ERRBUF_SIZE bytes) on failure.
 bool topic_key_find(struct span name, enum topic_key *key, char *errbuf);
@@ -116,9 +116,9 @@ bool topic_settings_change(struct topic_settings *settings, enum topic_key key,
                            enum topic_operation operation, struct span value, char *errbuf);
 
 // Checks the settings against each other and against the log's limits.
-bool topic_settings_check(const struct topic_settings *settings, const struct spool_limits *limits,
+bool topic_settings_check(const struct topic_settings *settings, const struct store_limits *limits,
                           char *errbuf);
 
 // Writes the value in effect. Some defaults depend on the log's limits.
 void topic_settings_format(const struct topic_settings *settings, enum topic_key key,
-                           const struct spool_limits *limits, char text[TOPIC_VALUE_SIZE]);
+                           const struct store_limits *limits, char text[TOPIC_VALUE_SIZE]);

@@ -21,30 +21,30 @@ bool broker_is_topic_name(struct span name)
 
 bool broker_is_internal(struct span topic)
 {
-    return span_equal(topic, span_of_string(SPOOL_OFFSETS_TOPIC)) ||
+    return span_equal(topic, span_of_string(STORE_OFFSETS_TOPIC)) ||
            span_equal(topic, span_of_string(BROKER_DELAY_TOPIC));
 }
 
-struct spool_topic broker_new_topic(const struct spool_defaults *defaults, struct span name,
+struct store_topic broker_new_topic(const struct store_defaults *defaults, struct span name,
                                     uint32_t partitions)
 {
-    struct spool_topic topic = {.name = name, .partitions = partitions};
+    struct store_topic topic = {.name = name, .partitions = partitions};
     struct topic_settings settings;
-    uint8_t unused[SPOOL_SETTINGS_MAX];
+    uint8_t unused[STORE_SETTINGS_MAX];
     topic_settings_init(&settings);
     topic_settings_inherit(&settings, defaults, NULL);
     topic_settings_store(&settings, &topic, unused);
     return topic;
 }
 
-struct spool_topic broker_topic_defaults(struct span name, uint32_t partitions)
+struct store_topic broker_topic_defaults(struct span name, uint32_t partitions)
 {
-    return broker_new_topic(&(struct spool_defaults){0}, name, partitions);
+    return broker_new_topic(&(struct store_defaults){0}, name, partitions);
 }
 
-struct spool_topic broker_offsets_topic(void)
+struct store_topic broker_offsets_topic(void)
 {
-    struct spool_topic topic = broker_topic_defaults(span_of_string(SPOOL_OFFSETS_TOPIC), 1);
+    struct store_topic topic = broker_topic_defaults(span_of_string(STORE_OFFSETS_TOPIC), 1);
     topic.compacted = true;
     topic.retention_ms = UINT64_MAX;
     return topic;

@@ -1,7 +1,7 @@
 // The names that topics may have, and the options of new topics. Pure; any thread.
 #pragma once
 
-#include "storage/log/spool.h"
+#include "storage/log/store.h"
 
 // The internal topic in which delayed records wait.
 #define BROKER_DELAY_TOPIC "__weir_delayed"
@@ -11,10 +11,10 @@ bool broker_is_internal(struct span topic);
 
 // Return the options of a new ordinary topic, of one with Kafka's defaults, and of the offsets
 // topic.
-struct spool_topic broker_new_topic(const struct spool_defaults *defaults, struct span name,
+struct store_topic broker_new_topic(const struct store_defaults *defaults, struct span name,
                                     uint32_t partitions);
-struct spool_topic broker_topic_defaults(struct span name, uint32_t partitions);
-struct spool_topic broker_offsets_topic(void);
+struct store_topic broker_topic_defaults(struct span name, uint32_t partitions);
+struct store_topic broker_offsets_topic(void);
 
 // Returns true if Kafka allows a topic to have this name.
 bool broker_is_topic_name(struct span name);

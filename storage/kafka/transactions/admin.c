@@ -6,10 +6,10 @@ static void visit(const struct transaction *transaction, const struct transactio
 {
     const struct topic *last = NULL;
     for (uint32_t i = 0; i < transaction->partition_count; i++) {
-        const struct topic *topic = spool_find_topic_id(transaction->transactions->spool,
-                                                        transaction->partitions[i].topic_id);
+        const struct topic *topic = partitions_find_topic_id(
+            transaction->transactions->store->partitions, transaction->partitions[i].topic_id);
         if (topic && topic != last)
-            visitor->topic(visitor->context, spool_topic_view(topic).name);
+            visitor->topic(visitor->context, topic_view(topic).name);
         last = topic;
     }
     int32_t max_ms = transactions_max_timeout_ms(transaction->transactions->broker);

@@ -28,14 +28,14 @@ static bool describe_topics(struct broker_exchange *exchange, const struct trans
     const struct topic *last = NULL;
     described->topics.items = topics;
     for (uint32_t i = 0; i < count && topics && indexes; i++) {
-        const struct topic *topic = spool_find_topic_id(exchange->broker->options.spool,
-                                                        transaction->partitions[i].topic_id);
+        const struct topic *topic = partitions_find_topic_id(
+            exchange->broker->options.store->partitions, transaction->partitions[i].topic_id);
         if (!topic || !principal_may(exchange->principal, CONFIG_RIGHT_DESCRIBE, CONFIG_TOPIC,
-                                     spool_topic_view(topic).name))
+                                     topic_view(topic).name))
             continue;
         if (topic != last)
             topics[described->topics.count++] =
-                (struct kafka_transaction_topic){spool_topic_view(topic).name, {&indexes[i], 0}};
+                (struct kafka_transaction_topic){topic_view(topic).name, {&indexes[i], 0}};
         indexes[i] = (int32_t)transaction->partitions[i].index;
         topics[described->topics.count - 1].partitions.count++;
         last = topic;
@@ -177,21 +177,22 @@ static bool describe_partition(const struct producer_search *search, struct span
                                struct kafka_producers_partition *described)
 {
     struct broker_exchange *exchange = search->exchange;
-    struct spool *spool = exchange->broker->options.spool;
+    struct store *store = exchange->broker->options.store;
     uint32_t index = (uint32_t)described->index, count = 0, position = PRODUCER_NONE;
-    const struct partition *partition = spool_partition(spool, name, index);
+    const struct partition *partition = partitions_find(store->partitions, name, index);
     described->error_code = broker_check_topic(exchange, CONFIG_RIGHT_READ, name);
     if (!described->error_code && !partition)
         described->error_code = KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION;
     if (described->error_code)
         return true;
-    while (isolation_next_producer(spool, partition, &position))
+    while (isolation_next_producer(store->partitions, partition, &position))
         count++;
     struct kafka_active_producer *items = broker_array(exchange, active_producer, count);
-    const struct spool_topic topic = spool_topic_view(spool_find_topic(spool, name));
+    const struct store_topic topic = topic_view(partitions_find_topic(store->partitions, name));
     for (uint32_t i = 0; items && i < count; i++)
         describe_producer(search, topic.id, index,
-                          isolation_next_producer(spool, partition, &position), &items[i]);
+                          isolation_next_producer(store->partitions, partition, &position),
+                          &items[i]);
     KAFKA_ARRAY_SET(described->producers, items, count);
     return items;
 }

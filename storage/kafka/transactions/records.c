@@ -80,8 +80,8 @@ static uint32_t list_partitions(const struct transaction *transaction,
             !(is_open ? joined->is_open || joined->is_reserved
                       : transaction_is_decided(transaction) && joined->end_offset > 0))
             continue;
-        uint64_t first =
-            is_open && !joined->is_open ? spool_offsets(partition).appended : joined->first_offset;
+        uint64_t first = is_open && !joined->is_open ? partition_offsets(partition).appended
+                                                     : joined->first_offset;
         items[count] = (struct kafka_transaction_value_partition){.index = (int32_t)joined->index,
                                                                   .first_offset = (int64_t)first};
         memcpy(items[count++].topic_id.bytes, joined->topic_id, sizeof(joined->topic_id));
@@ -179,8 +179,8 @@ static enum error load_range(struct transactions *transactions, struct span key,
     if (range.end_offset <= range.first_offset)
         return ERROR_NONE;
     if (value.data)
-        return aborted_add(isolation_aborted(transactions->spool), &range);
-    aborted_remove(isolation_aborted(transactions->spool), &range);
+        return aborted_add(isolation_aborted(transactions->store->partitions), &range);
+    aborted_remove(isolation_aborted(transactions->store->partitions), &range);
     return ERROR_NONE;
 }
 
@@ -224,7 +224,7 @@ static enum error restore_partition(struct transaction *transaction,
     const uint8_t *topic_id = stored->topic_id.bytes;
     uint32_t index = (uint32_t)stored->index;
     struct partition *partition =
-        spool_partition_by_id(transaction->transactions->spool, topic_id, index);
+        partitions_find_id(transaction->transactions->store->partitions, topic_id, index);
     if (!partition || transaction_find_partition(transaction, topic_id, index))
         return ERROR_NONE;
     if (transaction_add_partition(transaction, topic_id, index))
@@ -232,17 +232,18 @@ static enum error restore_partition(struct transaction *transaction,
     struct transaction_partition *joined = transaction_find_partition(transaction, topic_id, index);
     joined->is_marked =
         transaction_is_decided(transaction) &&
-        isolation_has_marker(transaction->transactions->spool, partition, transaction->producer_id,
-                             (uint64_t)stored->first_offset);
+        isolation_has_marker(transaction->transactions->store->partitions, partition,
+                             transaction->producer_id, (uint64_t)stored->first_offset);
     joined->is_reserved =
-        !joined->is_marked && isolation_restore_marker(transaction->transactions->spool, partition);
-    if ((uint64_t)stored->first_offset >= spool_offsets(partition).appended)
+        !joined->is_marked &&
+        isolation_restore_marker(transaction->transactions->store->cleaner, partition);
+    if ((uint64_t)stored->first_offset >= partition_offsets(partition).appended)
         return ERROR_NONE;
     joined->first_offset = (uint64_t)stored->first_offset;
-    joined->end_offset = spool_offsets(partition).appended;
+    joined->end_offset = partition_offsets(partition).appended;
     joined->is_stored = true;
-    enum error error =
-        isolation_open(transaction->transactions->spool, partition, joined->first_offset);
+    enum error error = isolation_open(transaction->transactions->store->partitions, partition,
+                                      joined->first_offset);
     joined->is_open = !error;
     return error;
 }

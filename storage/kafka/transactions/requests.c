@@ -213,7 +213,7 @@ static int16_t check_partition(const struct broker_exchange *exchange, struct sp
 {
     if (broker_check_topic(exchange, CONFIG_RIGHT_WRITE, topic) || broker_is_internal(topic))
         return KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED;
-    return spool_partition(exchange->broker->options.spool, topic, (uint32_t)index)
+    return partitions_find(exchange->broker->options.store->partitions, topic, (uint32_t)index)
                ? KAFKA_ERROR_NONE
                : KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION;
 }
@@ -221,10 +221,11 @@ static int16_t check_partition(const struct broker_exchange *exchange, struct sp
 static int16_t add_topic(struct transaction *transaction,
                          const struct kafka_transaction_topic *topic)
 {
-    const struct topic *found = spool_find_topic(transaction->transactions->spool, topic->name);
+    const struct topic *found =
+        partitions_find_topic(transaction->transactions->store->partitions, topic->name);
     int16_t error = KAFKA_ERROR_NONE;
     for (uint32_t i = 0; i < topic->partitions.count && !error; i++) {
-        const struct spool_topic view = spool_topic_view(found);
+        const struct store_topic view = topic_view(found);
         error =
             transaction_add_partition(transaction, view.id, (uint32_t)topic->partitions.items[i]);
     }
@@ -469,7 +470,7 @@ static const char *admission_message(int16_t error)
 // Rejecting a batch outside a transaction keeps a delayed request from opening one that no producer
 // would ever end (KIP-890).
 static int16_t check_batch(struct transactions *transactions, struct broker_exchange *exchange,
-                           const struct spool_topic *topic, uint32_t index,
+                           const struct store_topic *topic, uint32_t index,
                            const struct batch *batch, struct transaction **found)
 {
     int16_t error =
@@ -486,7 +487,7 @@ static int16_t check_batch(struct transactions *transactions, struct broker_exch
 }
 
 enum error transactions_admit(struct transactions *transactions, struct broker_exchange *exchange,
-                              const struct spool_topic *topic, const struct batch *batch,
+                              const struct store_topic *topic, const struct batch *batch,
                               struct kafka_produce_response_partition *answer,
                               struct transaction_partition **found)
 {
@@ -509,12 +510,12 @@ enum error transactions_admit(struct transactions *transactions, struct broker_e
     struct partition *partition = transaction_partition(transaction, joined);
     enum error error = ERROR_NONE;
     if (!transaction_reserve_marker(transaction, joined))
-        error = spool_refuse(transactions->spool, partition);
+        error = space_refuse(transactions->store->cleaner, partition);
     else if (!joined->is_stored)
         error = transaction_store(transaction);
     if (!error && !joined->is_open) {
-        joined->first_offset = spool_offsets(partition).appended;
-        error = isolation_open(transactions->spool, partition, joined->first_offset);
+        joined->first_offset = partition_offsets(partition).appended;
+        error = isolation_open(transactions->store->partitions, partition, joined->first_offset);
         joined->is_open = !error;
     }
     if (!error || error == ERROR_FULL)

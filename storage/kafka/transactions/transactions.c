@@ -24,7 +24,7 @@
 #define PARTITIONS_MAX    1000000u // of all transactions
 
 struct transaction_append {
-    struct spool_append append; // first
+    struct store_append append; // first
     struct transactions *transactions;
     struct transaction *transaction; // NULL: nothing waits for it
     bool is_decision;
@@ -73,7 +73,7 @@ bool transaction_reserve_marker(struct transaction *transaction,
                                 struct transaction_partition *joined)
 {
     if (!joined->is_reserved)
-        joined->is_reserved = isolation_reserve_marker(transaction->transactions->spool,
+        joined->is_reserved = isolation_reserve_marker(transaction->transactions->store->cleaner,
                                                        transaction_partition(transaction, joined));
     return joined->is_reserved;
 }
@@ -83,7 +83,7 @@ static void release_marker(struct transaction *transaction, struct transaction_p
     struct partition *partition =
         joined->is_reserved ? transaction_partition(transaction, joined) : NULL;
     if (partition)
-        isolation_release_marker(transaction->transactions->spool, partition);
+        isolation_release_marker(transaction->transactions->store->cleaner, partition);
     joined->is_reserved = false;
 }
 
@@ -93,7 +93,7 @@ bool transaction_reserve_records(struct transaction *transaction, size_t more_by
     if (bytes > BATCH_SIZE_CAP)
         bytes = BATCH_SIZE_CAP;
     if (bytes > transaction->reserved_bytes &&
-        isolation_reserve_records(transaction->transactions->spool,
+        isolation_reserve_records(transaction->transactions->store->cleaner,
                                   bytes - transaction->reserved_bytes))
         transaction->reserved_bytes = bytes;
     return bytes <= transaction->reserved_bytes;
@@ -104,7 +104,8 @@ static void clear(struct transaction *transaction)
 {
     for (uint32_t i = 0; i < transaction->partition_count; i++)
         release_marker(transaction, &transaction->partitions[i]);
-    isolation_release_records(transaction->transactions->spool, transaction->reserved_bytes);
+    isolation_release_records(transaction->transactions->store->cleaner,
+                              transaction->reserved_bytes);
     transaction->reserved_bytes = 0;
     transaction->transactions->partition_count -= transaction->partition_count;
     free(transaction->partitions);
@@ -139,7 +140,7 @@ static void update_list(struct transaction *transaction)
 
 static uint64_t limit_of(const struct transactions *transactions, uint64_t max, uint64_t log_bytes)
 {
-    uint64_t share = spool_space(transactions->spool).bytes / log_bytes;
+    uint64_t share = space_usage(transactions->store->cleaner).bytes / log_bytes;
     return MIN(share, max);
 }
 
@@ -163,7 +164,7 @@ int16_t transaction_begin(struct transaction *transaction, size_t more_bytes)
                    : refuse_for_space();
     if (transaction_is_decided(transaction) || transaction->must_store)
         return KAFKA_ERROR_CONCURRENT_TRANSACTIONS;
-    if (isolation_aborted(transactions->spool)->count >=
+    if (isolation_aborted(transactions->store->partitions)->count >=
         limit_of(transactions, RANGES_MAX, LOG_BYTES_A_RANGE)) {
         log_limited(
             &limit, LOG_ERROR, "new transactions are refused: the log holds too many aborted ones",
@@ -213,7 +214,7 @@ struct transaction_partition *transaction_find_partition(const struct transactio
 // The decision is one batch. Its partitions and its offsets may each take half of it.
 static size_t half_batch_size(const struct transaction *transaction)
 {
-    uint32_t size = spool_limits(transaction->transactions->spool).batch_size_max;
+    uint32_t size = space_limits(transaction->transactions->store->cleaner).batch_size_max;
     return (MIN(size, BATCH_SIZE_CAP) - TRANSACTION_BATCH_SIZE) / 2;
 }
 
@@ -274,7 +275,7 @@ void transaction_fence(struct transaction *transaction)
     transaction_decide(transaction, false);
 }
 
-static void appended(struct spool_append *done, enum error error)
+static void appended(struct store_append *done, enum error error)
 {
     struct transaction_append *append = (struct transaction_append *)done;
     struct transactions *transactions = append->transactions;
@@ -294,7 +295,7 @@ static void appended(struct spool_append *done, enum error error)
 static enum error append_batch(struct transactions *transactions, struct transaction *transaction,
                                struct partition *partition, const struct batch *batch)
 {
-    enum error error = isolation_enable(transactions->spool);
+    enum error error = isolation_enable(transactions->store->journal);
     if (error)
         return error;
     struct transaction_append *append = malloc(sizeof(*append));
@@ -307,7 +308,7 @@ static enum error append_batch(struct transactions *transactions, struct transac
         .is_decision =
             transaction && transaction_is_decided(transaction) && transaction->must_store,
     };
-    error = spool_append(transactions->spool, partition, batch, &append->append);
+    error = store_append(transactions->store, partition, batch, &append->append);
     if (error) {
         free(append);
         return error;
@@ -319,7 +320,7 @@ static enum error append_batch(struct transactions *transactions, struct transac
 }
 
 // The appends that follow the topic's creation report a failure.
-static void topic_created(struct spool_waiter *waiter, enum error error)
+static void topic_created(struct store_waiter *waiter, enum error error)
 {
 }
 
@@ -327,16 +328,16 @@ static void topic_created(struct spool_waiter *waiter, enum error error)
 static enum error append_records(struct transactions *transactions, struct transaction *transaction,
                                  uint8_t *bytes)
 {
-    const struct span name = span_of_string(SPOOL_OFFSETS_TOPIC);
+    const struct span name = span_of_string(STORE_OFFSETS_TOPIC);
     enum error error = bytes ? ERROR_NONE : ERROR_NO_MEMORY;
-    if (!error && !spool_find_topic(transactions->spool, name)) {
-        const struct spool_topic topic = broker_offsets_topic();
-        error = spool_create_topic(transactions->spool, &topic, &transactions->created);
+    if (!error && !partitions_find_topic(transactions->store->partitions, name)) {
+        const struct store_topic topic = broker_offsets_topic();
+        error = store_create_topic(transactions->store, &topic, &transactions->created);
     }
     if (!error) {
         const struct batch batch = batch_header_at(bytes);
         error = append_batch(transactions, transaction,
-                             spool_partition(transactions->spool, name, 0), &batch);
+                             partitions_find(transactions->store->partitions, name, 0), &batch);
     }
     free(bytes);
     return error;
@@ -384,7 +385,7 @@ static enum error append_markers(struct transaction *transaction)
 // Lets readers pass the transaction, whose decision is durable.
 static enum error release(struct transaction *transaction)
 {
-    struct spool *spool = transaction->transactions->spool;
+    struct store *store = transaction->transactions->store;
     for (uint32_t i = 0; i < transaction->partition_count; i++) {
         struct transaction_partition *joined = &transaction->partitions[i];
         struct partition *partition = transaction_partition(transaction, joined);
@@ -392,9 +393,9 @@ static enum error release(struct transaction *transaction)
             continue;
         const struct aborted_range range = transaction_range(transaction, joined);
         if (transaction->state == TRANSACTION_PREPARE_ABORT && range.end_offset > 0 &&
-            aborted_add(isolation_aborted(spool), &range))
+            aborted_add(isolation_aborted(store->partitions), &range))
             return ERROR_NO_MEMORY;
-        isolation_close(spool, partition, joined->first_offset);
+        isolation_close(store->partitions, partition, joined->first_offset);
         joined->is_open = false;
     }
     transaction->is_released = true;
@@ -423,7 +424,7 @@ static enum error complete(struct transaction *transaction)
 
 static enum error append_due(struct transaction *transaction)
 {
-    if (spool_has_failed(transaction->transactions->spool))
+    if (journal_has_failed(transaction->transactions->store->journal))
         return ERROR_DEVICE;
     enum error error = transaction->must_store ? transaction_store(transaction) : ERROR_NONE;
     if (error || !transaction_is_decided(transaction))
@@ -442,13 +443,13 @@ void transaction_advance(struct transaction *transaction)
     update_list(transaction);
     if (error == ERROR_FULL && !transactions->waits_for_room) {
         transactions->waits_for_room = true;
-        spool_wait_for_room(transactions->spool, &transactions->room);
+        journal_wait_for_room(transactions->store->journal, &transactions->room);
     }
     if (error == ERROR_FULL || transaction->in_flight > 0)
         return;
     for (struct transaction_waiter *waiter = TAILQ_FIRST(&transaction->waiters); waiter;
          waiter = TAILQ_NEXT(waiter, link)) {
-        if (transaction->must_store || spool_has_failed(transactions->spool))
+        if (transaction->must_store || journal_has_failed(transactions->store->journal))
             waiter->fail(waiter);
         waiter->transaction = NULL;
     }
@@ -469,7 +470,7 @@ void transactions_answer(struct transactions *transactions)
     transactions->is_answering = false;
 }
 
-static void room_made(struct spool_waiter *waiter, enum error error)
+static void room_made(struct store_waiter *waiter, enum error error)
 {
     struct transactions *transactions = CONTAINER_OF(waiter, struct transactions, room);
     transactions->waits_for_room = false;
@@ -486,7 +487,7 @@ static bool blocks_space(const struct transaction *transaction)
         const struct transaction_partition *joined = &transaction->partitions[i];
         const struct partition *partition = transaction_partition(transaction, joined);
         if (partition && joined->is_open &&
-            isolation_blocks_space(transaction->transactions->spool, partition,
+            isolation_blocks_space(transaction->transactions->store->cleaner, partition,
                                    joined->first_offset))
             return true;
     }
@@ -537,11 +538,11 @@ static bool expire_oldest(struct transactions *transactions, int64_t idle_since_
 bool transactions_make_room(struct transactions *transactions)
 {
     // The id's record is appended at once, so the space need not stay reserved.
-    if (!isolation_reserve_records(transactions->spool, TRANSACTION_BATCH_SIZE)) {
+    if (!isolation_reserve_records(transactions->store->cleaner, TRANSACTION_BATCH_SIZE)) {
         refuse_for_space();
         return false;
     }
-    isolation_release_records(transactions->spool, TRANSACTION_BATCH_SIZE);
+    isolation_release_records(transactions->store->cleaner, TRANSACTION_BATCH_SIZE);
     return transactions->count < limit_of(transactions, IDS_MAX, LOG_BYTES_AN_ID) ||
            expire_oldest(transactions, INT64_MAX);
 }
@@ -549,12 +550,13 @@ bool transactions_make_room(struct transactions *transactions)
 static void forget_obsolete_ranges(struct transactions *transactions)
 {
     struct aborted_range ranges[OBSOLETE_BATCH];
-    uint32_t count = isolation_find_obsolete(transactions->spool, ranges, OBSOLETE_BATCH);
+    uint32_t count =
+        isolation_find_obsolete(transactions->store->partitions, ranges, OBSOLETE_BATCH);
     if (count == 0 || append_records(transactions, NULL,
                                      transactions_encode_obsolete(transactions, ranges, count)))
         return;
     for (uint32_t i = 0; i < count; i++)
-        aborted_remove(isolation_aborted(transactions->spool), &ranges[i]);
+        aborted_remove(isolation_aborted(transactions->store->partitions), &ranges[i]);
 }
 
 static void sweep(struct timer *timer, uint64_t now_ns, void *context)
@@ -571,7 +573,8 @@ static void sweep(struct timer *timer, uint64_t now_ns, void *context)
             transaction_store(at); // or in the next sweep
         transaction_advance(at);
     }
-    now_ms = (int64_t)spool_aging_time_ms(transactions->spool, (uint64_t)now_ms, ID_EXPIRY_MS);
+    now_ms = (int64_t)cleaner_aging_time_ms(transactions->store->cleaner, (uint64_t)now_ms,
+                                            ID_EXPIRY_MS);
     for (uint32_t i = 0; i < EXPIRY_BATCH && expire_oldest(transactions, now_ms - ID_EXPIRY_MS);)
         i++;
     forget_obsolete_ranges(transactions);
@@ -598,7 +601,7 @@ void transactions_schedule(struct transactions *transactions)
 {
     const struct broker_context *broker = transactions->broker;
     if (!timer_is_running(&transactions->sweep) &&
-        (transactions->count > 0 || isolation_aborted(transactions->spool)->count > 0))
+        (transactions->count > 0 || isolation_aborted(transactions->store->partitions)->count > 0))
         timer_start(broker->options.timers, &transactions->sweep, broker->now_ns + SWEEP_NS);
 }
 
@@ -609,7 +612,7 @@ struct transactions *transactions_create(struct broker_context *broker, struct g
         return NULL;
     made->broker = broker;
     made->groups = groups;
-    made->spool = broker->options.spool;
+    made->store = broker->options.store;
     made->room.done = room_made;
     made->created.done = topic_created;
     TAILQ_INIT(&made->active);
@@ -640,8 +643,8 @@ enum error transactions_start(struct transactions *transactions)
     }
     if (error)
         return error;
-    if (transactions->count > 0 || isolation_aborted(transactions->spool)->count > 0)
-        isolation_enable(transactions->spool); // an older version has written them
+    if (transactions->count > 0 || isolation_aborted(transactions->store->partitions)->count > 0)
+        isolation_enable(transactions->store->journal); // an older version has written them
     // The markers come after all transactions have noted where their partitions end.
     room_made(&transactions->room, ERROR_NONE);
     transactions_schedule(transactions);

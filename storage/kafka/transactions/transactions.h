@@ -54,7 +54,7 @@ struct transaction_partition {
 // The caller appends the batch at once, and then updates `(*joined)->end_offset`. ERROR_FULL: try
 // again when the log has room.
 enum error transactions_admit(struct transactions *transactions, struct broker_exchange *exchange,
-                              const struct spool_topic *topic, const struct batch *batch,
+                              const struct store_topic *topic, const struct batch *batch,
                               struct kafka_produce_response_partition *answer,
                               struct transaction_partition **joined);
 

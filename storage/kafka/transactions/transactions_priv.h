@@ -17,7 +17,7 @@
 
 #include "storage/kafka/topics/topics.h"
 #include "storage/kafka/transactions/transactions.h"
-#include "storage/log/isolation.h"
+#include "storage/log/partitions/isolation.h"
 
 #define TRANSACTION_ID_SIZE_MAX 1024u // bytes
 
@@ -76,7 +76,7 @@ TAILQ_HEAD(transaction_list, transaction);
 
 struct transactions {
     struct broker_context *broker;
-    struct spool *spool;
+    struct store *store;
     struct groups *groups; // take the offsets that transactions commit
     struct transactions_figures figures;
     void *tree; // of tsearch()
@@ -87,7 +87,7 @@ struct transactions {
     LIST_HEAD(, transaction_append) appends; // in flight; owned
     struct transaction_waiters answered;
     struct timer sweep;
-    struct spool_waiter room, created;
+    struct store_waiter room, created;
     bool waits_for_room, is_answering;
     enum error load_error;
 };
@@ -145,7 +145,7 @@ void transaction_advance(struct transaction *transaction);
 // the last step of every call into the coordinator.
 void transactions_answer(struct transactions *transactions);
 
-// Appends the transaction's record. Errors as spool_append().
+// Appends the transaction's record. Errors as store_append().
 enum error transaction_store(struct transaction *transaction);
 
 static inline bool transaction_is_decided(const struct transaction *transaction)
@@ -158,7 +158,8 @@ static inline bool transaction_is_decided(const struct transaction *transaction)
 static inline struct partition *transaction_partition(const struct transaction *transaction,
                                                       const struct transaction_partition *joined)
 {
-    return spool_partition_by_id(transaction->transactions->spool, joined->topic_id, joined->index);
+    return partitions_find_id(transaction->transactions->store->partitions, joined->topic_id,
+                              joined->index);
 }
 
 static inline struct aborted_range transaction_range(const struct transaction *transaction,

@@ -10,14 +10,17 @@
 // said before its position.
 //
 // Segments hold nothing but record batches, with zeros up to the next block where a write ended.
-// Their last block is kept for an index (storage/log/index.h). Whose a batch is, it does not say:
-// the journal does, and where it lacks that, its chain does (storage/log/strangers.h).
+// Their last block is kept for an index (storage/log/partitions/index.h). Whose a batch is, it does
+// not say: the journal does, and where it lacks that, its chain does
+// (storage/log/partitions/strangers.h).
 #pragma once
 
 #include <stdint.h>
+#include <sys/param.h>
 
+#include "base/bytes/span.h"
 #include "storage/device/device.h"
-#include "storage/log/producers.h"
+#include "storage/log/format/api.h"
 
 #define FORMAT_VERSION     4u
 #define FORMAT_VERSION_MIN 3u // older logs down to this format are converted when they are opened
@@ -73,7 +76,7 @@ struct entry {
 struct entry_topic {
     struct entry entry;
     uint32_t topic;      // its number
-    uint32_t durability; // enum spool_durability
+    uint32_t durability; // enum store_durability
     uint8_t id[16];      // never used again, unlike name and number
     uint64_t retention_ms, retention_bytes;
     uint64_t tombstone_ms;
@@ -91,7 +94,7 @@ struct entry_settings {
     uint32_t dirty_ppm;
     uint64_t segment_ms;
     uint64_t compaction_lag_min_ms, compaction_lag_max_ms;
-    // Up to SPOOL_SETTINGS_MAX bytes follow, which the log does not interpret.
+    // Up to STORE_SETTINGS_MAX bytes follow, which the log does not interpret.
 };
 
 struct entry_topic_gone {
@@ -223,3 +226,69 @@ enum entry_type {
     ENTRY_LIST(ENTRY_ENUMERATOR)
 #undef ENTRY_ENUMERATOR
 };
+
+static inline uint64_t journal_offset(const struct superblock *layout)
+{
+    return 2 * DEVICE_BLOCK;
+}
+
+static inline uint64_t snapshot_offset(const struct superblock *layout, uint32_t slot)
+{
+    return layout->snapshots_at + slot * layout->snapshot_size;
+}
+
+static inline uint64_t segment_offset(const struct superblock *layout, uint32_t segment)
+{
+    return layout->segments_at + segment * layout->segment_size;
+}
+
+static inline uint64_t segment_index_offset(const struct superblock *layout, uint32_t segment)
+{
+    return segment_offset(layout, segment + 1) - DEVICE_BLOCK;
+}
+
+// layout.c. `journal` and `segment` are sizes in bytes; 0: by the device's size.
+enum error layout_make(uint64_t size, uint64_t journal, uint64_t segment,
+                       struct superblock *layout);
+
+// Adds the segments that fit into a device of `size` bytes. Returns false if there are none.
+bool layout_grow(struct superblock *layout, uint64_t size);
+
+void layout_seal(struct superblock *layout);         // sets the checksums
+bool layout_is_any(const struct superblock *layout); // of whichever version
+bool layout_is_supported(const struct superblock *layout);
+
+// Validates a superblock that was read from the device and converts it to the current format.
+bool layout_load(struct superblock *layout);
+
+// Returns the size in bytes that the device must have.
+uint64_t layout_end(const struct superblock *layout);
+
+// Returns how many segments the snapshots occupy, starting at `*first`.
+uint32_t layout_snapshot_segments(const struct superblock *layout, uint32_t *first);
+
+// Returns the bytes that a snapshot has for the names and settings of all topics.
+uint64_t layout_topic_bytes(const struct superblock *layout);
+
+// frame.c
+uint32_t frame_sum(const struct frame *frame);
+
+// Completes a header that lacks its magic and sum, and adds the zeros behind the frame.
+// Returns its bytes on the disk.
+uint32_t frame_close(struct frame *frame);
+
+// Returns true if a frame of `size` bytes may be written while earlier ones are in flight.
+static inline bool frame_may_overtake(const struct superblock *layout, uint32_t size)
+{
+    return size > layout->journal_size / FORMAT_OVERTAKING_SHARE;
+}
+
+// What of `memory` is a whole frame of this container at this position, or NULL.
+const struct frame *frame_check(const struct superblock *layout, struct span memory,
+                                uint64_t position);
+
+// The next entry of a frame, or NULL at its end. `at` begins with 0.
+const struct entry *frame_next(const struct frame *frame, uint32_t *at);
+
+// Writes an entry and what follows its fields. Returns the bytes up to the next one.
+uint32_t entry_write(void *to, const struct entry *entry, const void *rest, uint32_t rest_size);

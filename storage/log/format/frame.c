@@ -1,7 +1,7 @@
 #include <string.h>
 
 #include "base/hash/crc32c.h"
-#include "storage/log/spool_priv.h"
+#include "storage/log/format/format.h"
 
 uint32_t frame_sum(const struct frame *frame)
 {
@@ -9,23 +9,12 @@ uint32_t frame_sum(const struct frame *frame)
     return crc32c(0, span_of((const uint8_t *)frame + skipped, frame->size - skipped));
 }
 
-uint32_t frame_close(const struct spool *spool, void *memory, uint32_t used, uint64_t position)
+uint32_t frame_close(struct frame *frame)
 {
-    const struct journal *journal = &spool->journal;
-    struct frame *frame = memory;
-    *frame = (struct frame){
-        .magic = FORMAT_FRAME,
-        .size = used,
-        .sum_before = journal->sum_before,
-        .name = spool->layout.name,
-        .position = position,
-        .before = journal->before,
-        .needed = journal->needed,
-        .flushed = journal->flushed,
-    };
+    frame->magic = FORMAT_FRAME;
     frame->sum = frame_sum(frame);
-    uint32_t whole = (uint32_t)round_up_u64(used, DEVICE_BLOCK);
-    memset((uint8_t *)memory + used, 0, whole - used);
+    uint32_t whole = (uint32_t)round_up_u64(frame->size, DEVICE_BLOCK);
+    memset((uint8_t *)frame + frame->size, 0, whole - frame->size);
     return whole;
 }
 

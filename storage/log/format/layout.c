@@ -3,7 +3,7 @@
 
 #include "base/hash/crc32c.h"
 #include "base/hash/random.h"
-#include "storage/log/spool_priv.h"
+#include "storage/log/format/format.h"
 
 #define JOURNAL_SIZE_MIN        (512u << 10)
 #define JOURNAL_SIZE_MAX        FORMAT_JOURNAL_SIZE_MAX
@@ -83,10 +83,8 @@ static void set_first_offsets(struct superblock *layout)
     layout->segments_at = snapshot_offset(layout, 2);
 }
 
-enum error layout_make(uint64_t size, const struct spool_options *options,
-                       struct superblock *layout)
+enum error layout_make(uint64_t size, uint64_t journal, uint64_t segment, struct superblock *layout)
 {
-    uint64_t journal = options->journal_size, segment = options->segment_size;
     *layout = (struct superblock){
         .magic = FORMAT_SUPERBLOCK,
         .version = FORMAT_VERSION,

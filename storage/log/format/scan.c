@@ -1,8 +1,7 @@
-#include "storage/log/scan.h"
+#include "storage/log/format/scan.h"
 
 #include <string.h>
 
-#include "storage/log/spool_priv.h"
 #include "storage/record/batch_walk.h"
 
 struct scan scan_segment(uint32_t used, uint64_t first_offset, uint64_t next_offset,
@@ -89,38 +88,4 @@ bool scan_is_unreadable(const void *block)
 {
     const uint8_t *bytes = block;
     return bytes[0] == 0xff && memcmp(bytes, bytes + 1, DEVICE_BLOCK - 1) == 0;
-}
-
-bool disk_scan_begin(struct spool *spool, struct disk_scan *disk,
-                     void (*done)(struct device_operation *operation, enum error error))
-{
-    const struct scan *scan = &disk->scan;
-    uint32_t from = scan->at / DEVICE_BLOCK * DEVICE_BLOCK;
-    uint64_t left = round_up_u64(scan->used - from, DEVICE_BLOCK);
-    uint8_t *memory;
-    disk->size = scan->size < left ? scan->size : (uint32_t)left;
-    disk->extent = spool_reserve(spool, disk->size, &memory);
-    if (!disk->extent)
-        return false;
-    disk->operation.done = done;
-    disk->under_way = true;
-    spool->directory.segments[disk->segment].busy++;
-    device_read(spool->device, segment_offset(&spool->layout, disk->segment) + from, memory,
-                disk->size, &disk->operation);
-    return true;
-}
-
-bool disk_scan_end(struct spool *spool, struct disk_scan *disk, enum error error)
-{
-    struct segment *segment = &spool->directory.segments[disk->segment];
-    uint8_t *memory = extent_memory(&spool->arena, disk->extent);
-    bool same = segment->mark == disk->mark;
-    segment->busy--;
-    disk->under_way = false;
-    if (error) // of old records: the new ones have nothing to do with it
-        scan_unreadable(memory, disk->size);
-    if (same)
-        scan_range(&disk->scan, span_of(memory, disk->size));
-    extent_release(disk->extent);
-    return same;
 }

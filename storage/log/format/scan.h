@@ -37,24 +37,3 @@ void scan_range(struct scan *scan, struct span range);
 // Makes memory that the disk could not read into one that holds no batch: it is rot as any other.
 void scan_unreadable(void *memory, uint32_t size);
 bool scan_is_unreadable(const void *block); // the block is as scan_unreadable() leaves it
-
-struct extent;
-struct spool;
-
-// A scan whose ranges are read from the disk while the log goes on.
-struct disk_scan {
-    struct scan scan;
-    uint32_t segment;
-    uint32_t mark; // of that segment, when it was chosen
-    bool under_way;
-    struct extent *extent; // that is being read to
-    uint32_t size;         // bytes of it
-    struct device_operation operation;
-};
-
-// Begins to read the next range; `done` calls disk_scan_end(). False: there is no memory just now.
-bool disk_scan_begin(struct spool *spool, struct disk_scan *disk,
-                     void (*done)(struct device_operation *operation, enum error error));
-
-// Looks at what was read. False: the segment is another one by now, and nobody looked.
-bool disk_scan_end(struct spool *spool, struct disk_scan *disk, enum error error);

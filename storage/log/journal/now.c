@@ -1,8 +1,7 @@
-#include "storage/log/now.h"
+#include "storage/log/journal/now.h"
 
 #include "base/log.h"
-#include "storage/log/salvage.h"
-#include "storage/log/scan.h"
+#include "storage/log/format/scan.h"
 
 static void ended(struct device_operation *operation, enum error error)
 {

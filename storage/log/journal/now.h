@@ -3,6 +3,9 @@
 
 #include "storage/device/device.h"
 
+#define SALVAGE_TRIES      3u  // reads of a block before it is given up
+#define SALVAGE_BLOCKS_MAX 16u // more bad blocks in one read suggest a failure of the whole disk
+
 enum error read_now(struct device *device, uint64_t offset, void *memory, uint64_t size);
 enum error write_now(struct device *device, uint64_t offset, const void *memory, uint64_t size);
 enum error flush_now(struct device *device);

@@ -1,14 +1,12 @@
 // No message here suggests erasing or formatting a device that holds data: what looks like foreign
 // data may be a log whose beginning was overwritten.
-#include "storage/log/superblock.h"
+#include "storage/log/journal/superblock.h"
 
 #include <inttypes.h>
 
 #include "base/log.h"
 #include "base/os/pages.h"
-#include "storage/log/isolation.h"
-#include "storage/log/now.h"
-#include "storage/log/spool_priv.h"
+#include "storage/log/journal/now.h"
 
 #define CHUNK_SIZE (1u << 20)
 
@@ -44,7 +42,7 @@ static bool has_remains(struct device *device, uint8_t *chunk)
 }
 
 // Decides about a device without a valid superblock. `chunk` begins with its first block.
-static enum error check_formattable(struct device *device, enum spool_format format, uint8_t *chunk,
+static enum error check_formattable(struct device *device, enum store_format format, uint8_t *chunk,
                                     char *why)
 {
     struct device_contents contents;
@@ -55,13 +53,13 @@ static enum error check_formattable(struct device *device, enum spool_format for
                       "not a Weir log: found a signature of type '%s'; nothing was changed. Check "
                       "the path",
                       contents.signature);
-    if (interrupted || contents.fill == DEVICE_BLANK || format == SPOOL_FORMAT_FORCED)
+    if (interrupted || contents.fill == DEVICE_BLANK || format == STORE_FORMAT_FORCED)
         return ERROR_NONE;
     if (has_remains(device, chunk))
         return refuse(why, "the log is damaged: both superblocks are corrupt; nothing was changed. "
                            "Keep a copy, then restore the log from a backup (see 'Recovery' in "
                            "docs/topics/storage_log.md)");
-    if (format == SPOOL_FORMAT_REQUESTED)
+    if (format == STORE_FORMAT_REQUESTED)
         return ERROR_NONE;
     if (contents.fill == DEVICE_UNREADABLE)
         return error_explain(why, ERRBUF_SIZE, ERROR_DEVICE,
@@ -100,7 +98,7 @@ static enum error choose_layout(const uint8_t *blocks, struct superblocks *found
     return ERROR_NONE;
 }
 
-static enum error examine(struct device *device, enum spool_format format, uint8_t *chunk,
+static enum error examine(struct device *device, enum store_format format, uint8_t *chunk,
                           struct superblocks *found, char *why)
 {
     uint64_t size = MIN(device->size, 2 * DEVICE_BLOCK);
@@ -109,13 +107,13 @@ static enum error examine(struct device *device, enum spool_format format, uint8
                              "cannot read the superblocks: I/O error; nothing was changed. Check "
                              "the kernel log");
     enum error error =
-        format == SPOOL_FORMAT_FORCED ? ERROR_NONE : choose_layout(chunk, found, why);
+        format == STORE_FORMAT_FORCED ? ERROR_NONE : choose_layout(chunk, found, why);
     if (error)
         return error;
     found->unformatted = !found->valid[0] && !found->valid[1];
     if (found->unformatted)
         return check_formattable(device, format, chunk, why);
-    if (format == SPOOL_FORMAT_REQUESTED)
+    if (format == STORE_FORMAT_REQUESTED)
         return refuse(why, "already contains a Weir log; nothing was changed");
     uint64_t needed = layout_end(&found->layout);
     if (needed > device->size)
@@ -127,7 +125,7 @@ static enum error examine(struct device *device, enum spool_format format, uint8
     return ERROR_NONE;
 }
 
-enum error superblocks_read(struct device *device, enum spool_format format,
+enum error superblocks_read(struct device *device, enum store_format format,
                             struct superblocks *found, char *why)
 {
     void *chunk;
@@ -181,41 +179,37 @@ enum error superblocks_write(struct device *device, const struct superblocks *fo
 // Writes and flushes one copy after the other.
 static void convert(struct device_operation *operation, enum error error)
 {
-    struct spool *spool = spool_of(operation, conversion.operation);
-    struct conversion *conversion = &spool->conversion;
+    struct journal *journal = CONTAINER_OF(operation, struct journal, conversion.operation);
+    struct conversion *conversion = &journal->conversion;
     uint32_t step = conversion->steps++;
-    const struct device_write write = {.offset = step / 2 * DEVICE_BLOCK,
-                                       .memory = extent_memory(&spool->arena, conversion->block),
-                                       .size = DEVICE_BLOCK};
+    const struct device_write write = {
+        .offset = step / 2 * DEVICE_BLOCK, .memory = conversion->block, .size = DEVICE_BLOCK};
     operation->done = convert;
     if (!error && step < 4)
-        return step % 2 ? device_flush(spool->device, operation)
-                        : device_write(spool->device, &write, false, operation);
-    spool_release(conversion->block);
-    conversion->block = NULL;
+        return step % 2 ? device_flush(journal->device, operation)
+                        : device_write(journal->device, &write, false, operation);
     if (error)
-        return spool_fail(spool, error);
-    spool->layout.version = FORMAT_VERSION_MAX;
-    layout_seal(&spool->layout);
+        return journal_fail(journal, error);
+    journal->layout.version = FORMAT_VERSION_MAX;
+    layout_seal(&journal->layout);
     log_info("log: converted for transactions; older versions of Weir will refuse it",
              LOG_UINT("format", FORMAT_VERSION_MAX));
-    waiters_call(&spool->wanting_room, ERROR_NONE);
+    journal_wake(journal);
 }
 
 // Some versions that read format 4 would show aborted records. A log without transactions keeps
 // that format, so that it can go back to them.
-enum error isolation_enable(struct spool *spool)
+enum error isolation_enable(struct journal *journal)
 {
-    struct conversion *conversion = &spool->conversion;
-    uint8_t *memory;
-    if (spool->failed || spool->layout.version == FORMAT_VERSION_MAX)
-        return spool->failed;
-    if (conversion->block || !(conversion->block = spool_reserve(spool, DEVICE_BLOCK, &memory)))
+    struct conversion *conversion = &journal->conversion;
+    if (journal->failed || journal->layout.version == FORMAT_VERSION_MAX)
+        return journal->failed;
+    if (conversion->steps > 0)
         return ERROR_FULL;
-    struct superblock layout = spool->layout;
+    struct superblock layout = journal->layout;
     layout.version = FORMAT_VERSION_MAX;
     layout_seal(&layout);
-    memcpy(memset(memory, 0, DEVICE_BLOCK), &layout, sizeof(layout));
+    memcpy(conversion->block, &layout, sizeof(layout));
     convert(&conversion->operation, ERROR_NONE);
     return ERROR_FULL;
 }

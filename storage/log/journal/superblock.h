@@ -2,8 +2,7 @@
 // formatted. These functions are only used while the log is opened.
 #pragma once
 
-#include "storage/log/format.h"
-#include "storage/log/spool.h"
+#include "storage/log/journal/journal.h"
 
 struct superblocks {
     bool unformatted;         // the device holds no log and may be formatted
@@ -14,7 +13,7 @@ struct superblocks {
 
 // Reads the superblocks and changes nothing. ERROR_INVALID: the device holds foreign data, or a log
 // that is damaged, truncated or of an unknown format. `why` has ERRBUF_SIZE bytes.
-enum error superblocks_read(struct device *device, enum spool_format format,
+enum error superblocks_read(struct device *device, enum store_format format,
                             struct superblocks *found, char *why);
 
 // Marks the device as being formatted, so that formatting starts again after a crash.

@@ -2,7 +2,7 @@
 // limit ignores a step until the step itself is older than that limit, so a step deletes nothing
 // early, and delays a deletion by one such period at most. Snapshots store the steps.
 #include "base/log.h"
-#include "storage/log/spool_priv.h"
+#include "storage/log/maintenance/cleaner.h"
 
 #define STEP_MIN_MS     2000 // less may be a delay between the readings of the two clocks
 #define DOWNTIME_MAX_MS (90ULL * 24 * 3600 * 1000)
@@ -15,9 +15,9 @@ uint64_t aging_time_ms(const struct clock_history *clock, uint64_t now_ms, uint6
     return now_ms;
 }
 
-uint64_t spool_aging_time_ms(const struct spool *spool, uint64_t now_ms, uint64_t limit_ms)
+uint64_t cleaner_aging_time_ms(const struct cleaner *cleaner, uint64_t now_ms, uint64_t limit_ms)
 {
-    return aging_time_ms(&spool->directory.clock, now_ms, limit_ms);
+    return aging_time_ms(&cleaner->directory->clock, now_ms, limit_ms);
 }
 
 // The smallest step makes room by joining the next newer one, which can only delay deletions.
@@ -89,14 +89,14 @@ static void age_steps(struct clock_history *clock, uint64_t passed_ms)
         clock->steps[i].age_ms += passed_ms;
 }
 
-static void note_jump(struct spool *spool, uint64_t from_ms, uint64_t now_ms)
+static void note_jump(struct cleaner *cleaner, uint64_t from_ms, uint64_t now_ms)
 {
-    struct clock_history *clock = &spool->directory.clock;
+    struct clock_history *clock = &cleaner->directory->clock;
     if (now_ms < from_ms) {
         undo_steps(clock, from_ms - now_ms);
         if (from_ms - now_ms > AHEAD_MS_MAX)
             clock->left_ms = from_ms;
-    } else if (!spool->follows_clock && is_downtime(clock, from_ms, now_ms)) {
+    } else if (!cleaner->follows_clock && is_downtime(clock, from_ms, now_ms)) {
         age_steps(clock, now_ms - from_ms);
     } else {
         add_step(clock, now_ms - from_ms);
@@ -104,22 +104,22 @@ static void note_jump(struct spool *spool, uint64_t from_ms, uint64_t now_ms)
             log_warning("log: the clock has jumped forward: retention does not count that time",
                         LOG_UINT("seconds", (now_ms - from_ms) / 1000));
     }
-    redate(&spool->directory, from_ms, now_ms);
+    redate(cleaner->directory, from_ms, now_ms);
 }
 
-void spool_follow_clock(struct spool *spool, uint64_t now_ms, uint64_t monotonic_ms)
+void cleaner_follow_clock(struct cleaner *cleaner, uint64_t now_ms, uint64_t monotonic_ms)
 {
-    struct clock_history *clock = &spool->directory.clock;
-    const uint64_t passed_ms = spool->follows_clock ? monotonic_ms - spool->followed_ms : 0;
-    const uint64_t expected_ms = last_known_ms(&spool->directory, now_ms) + passed_ms;
+    struct clock_history *clock = &cleaner->directory->clock;
+    const uint64_t passed_ms = cleaner->follows_clock ? monotonic_ms - cleaner->followed_ms : 0;
+    const uint64_t expected_ms = last_known_ms(cleaner->directory, now_ms) + passed_ms;
     const bool has_jumped = MAX(now_ms, expected_ms) - MIN(now_ms, expected_ms) >= STEP_MIN_MS;
     age_steps(clock, passed_ms);
     if (has_jumped)
-        note_jump(spool, expected_ms, now_ms);
+        note_jump(cleaner, expected_ms, now_ms);
     // After a crash, the stored time is at most an hour old.
     if (has_jumped || now_ms / AHEAD_MS_MAX != clock->time_ms / AHEAD_MS_MAX)
-        spool->snapshots.is_wanted |= spool->directory.partition_count > 0;
+        cleaner->journal->snapshots.is_wanted |= cleaner->directory->partition_count > 0;
     clock->time_ms = now_ms;
-    spool->followed_ms = monotonic_ms;
-    spool->follows_clock = true;
+    cleaner->followed_ms = monotonic_ms;
+    cleaner->follows_clock = true;
 }

@@ -1,17 +1,17 @@
-#include "storage/log/compact.h"
+#include "storage/log/maintenance/compact.h"
 
 #include <string.h>
 
-#include "storage/log/compact_due_priv.h"
-#include "storage/log/compact_merge_priv.h"
-#include "storage/log/compact_progress_priv.h"
-#include "storage/log/isolation.h"
+#include "storage/log/maintenance/compact_due_priv.h"
+#include "storage/log/maintenance/compact_merge_priv.h"
+#include "storage/log/maintenance/compact_progress_priv.h"
+#include "storage/log/partitions/isolation.h"
 
 #define KEYS_SHARE        16u        // of the log's memory: a part of so many
 #define KEYS_SIZE_MIN     (1u << 20) // bytes
 #define PARTITIONS_A_CALL 256u
 #define LARGE_DEBT        (64u << 20) // bytes, from which on steps are larger
-#define LARGE_STEP        (4 * SPOOL_COMPACT_STEP)
+#define LARGE_STEP        (4 * STORE_COMPACT_STEP)
 
 void compaction_fini(struct compaction *compaction)
 {
@@ -19,31 +19,32 @@ void compaction_fini(struct compaction *compaction)
     compaction->keys = NULL;
 }
 
-static struct segment *segment_of(struct spool *spool, uint32_t number)
+static struct segment *segment_of(struct cleaner *cleaner, uint32_t number)
 {
-    return &spool->directory.segments[number];
+    return &cleaner->directory->segments[number];
 }
 
-static void end_pass(struct spool *spool)
+static void end_pass(struct cleaner *cleaner)
 {
-    merge_release_segments(spool);
-    compaction_fini(&spool->compaction);
-    spool->compaction.partition = NULL;
-    spool->compaction.copies_newest = false;
-    waiters_call(&spool->wanting_room, ERROR_NONE);
+    merge_release_segments(cleaner);
+    compaction_fini(&cleaner->compaction);
+    cleaner->compaction.partition = NULL;
+    cleaner->compaction.copies_newest = false;
+    journal_wake(cleaner->journal);
 }
 
 // Ends a pass that would fail in the same way if it were repeated at once.
-static void postpone_pass(struct spool *spool)
+static void postpone_pass(struct cleaner *cleaner)
 {
-    spool->compaction.partition->retry_ms = spool->compaction.rewrite.now_ms + COMPACTION_RETRY_MS;
-    end_pass(spool);
+    cleaner->compaction.partition->retry_ms =
+        cleaner->compaction.rewrite.now_ms + COMPACTION_RETRY_MS;
+    end_pass(cleaner);
 }
 
-static void complete_pass(struct spool *spool)
+static void complete_pass(struct cleaner *cleaner)
 {
-    compaction_note_pass(&spool->compaction);
-    end_pass(spool);
+    compaction_note_pass(&cleaner->compaction);
+    end_pass(cleaner);
 }
 
 // The log may begin within a segment, where records were deleted.
@@ -53,12 +54,12 @@ static uint64_t from_first(const struct partition *partition, uint64_t offset)
 }
 
 // Where learning goes on: behind the segments that a pass has seen from the first one on.
-static uint64_t first_unseen(struct spool *spool, const struct partition *partition)
+static uint64_t first_unseen(struct cleaner *cleaner, const struct partition *partition)
 {
     uint32_t i = 0;
-    while (i + 1 < partition->segment_count && segment_at(spool, partition, i)->clean)
+    while (i + 1 < partition->segment_count && segment_at(cleaner, partition, i)->clean)
         i++;
-    uint64_t offset = segment_of(spool, partition_segment(partition, i))->first_offset;
+    uint64_t offset = segment_of(cleaner, partition_segment(partition, i))->first_offset;
     return from_first(partition,
                       offset > partition->clean_offset ? offset : partition->clean_offset);
 }
@@ -68,57 +69,58 @@ static uint64_t retention_of(const struct topic *topic)
     return topic->options.expires ? topic->options.retention_ms : UINT64_MAX;
 }
 
-static void begin_pass(struct spool *spool, struct partition *partition, uint64_t now_ms)
+static void begin_pass(struct cleaner *cleaner, struct partition *partition, uint64_t now_ms)
 {
     const struct topic *topic = partition->topic;
-    struct compaction *compaction = &spool->compaction;
-    uint64_t size = (uint64_t)spool->arena.pages * ARENA_PAGE / KEYS_SHARE;
+    struct compaction *compaction = &cleaner->compaction;
+    uint64_t size = (uint64_t)cleaner->partitions->arena.pages * ARENA_PAGE / KEYS_SHARE;
     if (keys_create(size > KEYS_SIZE_MIN ? size : KEYS_SIZE_MIN, &compaction->keys))
         return;
     compaction->partition = partition;
     memcpy(compaction->topic, partition->topic->options.id, sizeof(compaction->topic));
     compaction->step = COMPACT_LEARN;
-    compaction->offset = first_unseen(spool, partition);
+    compaction->offset = first_unseen(cleaner, partition);
     compaction->end = compaction->closed =
-        segment_at(spool, partition, compaction_count_cleanable(spool, partition, now_ms))
+        segment_at(cleaner, partition, compaction_count_cleanable(cleaner, partition, now_ms))
             ->first_offset;
     compaction->whole_end = 0;
-    if (compaction_allows_whole_pass(spool, partition, now_ms)) {
+    if (compaction_allows_whole_pass(cleaner, partition, now_ms)) {
         compaction->end = compaction->closed = compaction->whole_end = partition->visible_offset;
         partition->whole_ms = now_ms;
         partition->is_awaited = false;
     }
-    compaction->packs = space_is_short(spool) && partition != offsets_partition(spool);
-    compaction->in_place = spool->directory.free_count == 0;
+    compaction->packs =
+        space_is_short(cleaner) && partition != offsets_partition(cleaner->partitions);
+    compaction->in_place = cleaner->directory->free_count == 0;
     compaction->merge.previous = (struct segment){.used = 0};
     compaction->lag_ms = topic->settings.compaction_lag_min_ms;
     compaction->merge.segment = SEGMENT_NONE;
     compaction->rewrite = (struct rewrite){
         .keys = compaction->keys,
-        .clock = &spool->directory.clock,
+        .clock = &cleaner->directory->clock,
         .tombstone_ms = topic->options.tombstone_ms,
         .retention_ms = retention_of(topic),
         .keeps_tombstones = partition->has_skipped,
         .to = UINT64_MAX,
         .due_ms = UINT64_MAX,
     };
-    now_ms = spool_aging_time_ms(spool, now_ms, topic->options.tombstone_ms);
+    now_ms = cleaner_aging_time_ms(cleaner, now_ms, topic->options.tombstone_ms);
     if (now_ms >= partition->horizon_ms &&
         now_ms - partition->horizon_ms >= topic->options.tombstone_ms)
         compaction->rewrite.expired_offset = partition->horizon_offset;
 }
 
-static void find_partition(struct spool *spool, uint64_t now_ms)
+static void find_partition(struct cleaner *cleaner, uint64_t now_ms)
 {
-    struct compaction *compaction = &spool->compaction;
-    uint32_t end = MAX(spool->directory.compacted_end, 1);
+    struct compaction *compaction = &cleaner->compaction;
+    uint32_t end = MAX(cleaner->directory->compacted_end, 1);
     for (uint32_t i = 0; i < PARTITIONS_A_CALL && !compaction->partition; i++) {
-        struct partition *partition = &spool->directory.partitions[compaction->looked_at];
+        struct partition *partition = &cleaner->directory->partitions[compaction->looked_at];
         compaction->looked_at = (compaction->looked_at + 1) % end;
-        compaction_note_space(spool, partition);
-        if (compaction_is_dirty(spool, partition, now_ms) ||
-            compaction_needs_whole_pass(spool, partition, now_ms))
-            begin_pass(spool, partition, now_ms);
+        compaction_note_space(cleaner, partition);
+        if (compaction_is_dirty(cleaner, partition, now_ms) ||
+            compaction_needs_whole_pass(cleaner, partition, now_ms))
+            begin_pass(cleaner, partition, now_ms);
         if (!compaction->partition && ++compaction->searched >= end) {
             compaction->debt = compaction->searched = 0;
             compaction->progresses = false;
@@ -129,84 +131,87 @@ static void find_partition(struct spool *spool, uint64_t now_ms)
 }
 
 // Begins to copy an old segment, which may have grown since a whole pass began.
-static void begin_old(struct spool *spool, uint32_t index)
+static void begin_old(struct cleaner *cleaner, uint32_t index)
 {
-    struct compaction *compaction = &spool->compaction;
-    compaction->merge.end_offset = segment_at(spool, compaction->partition, index)->next_offset;
+    struct compaction *compaction = &cleaner->compaction;
+    compaction->merge.end_offset = segment_at(cleaner, compaction->partition, index)->next_offset;
     compaction->end = MAX(compaction->end, compaction->merge.end_offset);
     compaction->copies_newest |= index + 1 == compaction->partition->segment_count;
 }
 
 // Begins with what becomes the next new segment, at the old one that has the offset, or that
 // follows the gap in which it is.
-static void begin_merge(struct spool *spool)
+static void begin_merge(struct cleaner *cleaner)
 {
-    struct compaction *compaction = &spool->compaction;
+    struct compaction *compaction = &cleaner->compaction;
     struct merge *merge = &compaction->merge;
     const struct partition *partition = compaction->partition;
-    uint32_t index = find_segment(spool, partition, compaction->offset);
-    while (segment_of(spool, partition_segment(partition, index))->next_offset <=
+    uint32_t index = find_segment(cleaner->partitions, partition, compaction->offset);
+    while (segment_of(cleaner, partition_segment(partition, index))->next_offset <=
            compaction->offset)
         index++;
     uint32_t first = partition_segment(partition, index);
     merge->first = first;
-    merge->first_mark = segment_of(spool, first)->mark;
-    begin_old(spool, index);
+    merge->first_mark = segment_of(cleaner, first)->mark;
+    begin_old(cleaner, index);
     compaction->rewrite.from = merge->previous.next_offset;
     merge->count = 0;
     merge->whole_changed = merge->changed = merge->previous.used > 0;
-    merge->first_offset = MAX(segment_of(spool, first)->first_offset, merge->previous.next_offset);
+    merge->first_offset =
+        MAX(segment_of(cleaner, first)->first_offset, merge->previous.next_offset);
     merge->is_dry_run = !merge->changed && compaction->rewrite.mode != REWRITE_NO_HORIZONS;
     merge->kept_tombstones = compaction->rewrite.keeps_tombstones;
     merge_begin_segment(compaction, merge->first_offset);
 }
 
 // Returns to the merge's first record, and discards what was copied.
-static void rewind_merge(struct spool *spool)
+static void rewind_merge(struct cleaner *cleaner)
 {
-    struct compaction *compaction = &spool->compaction;
+    struct compaction *compaction = &cleaner->compaction;
     struct merge *merge = &compaction->merge;
     compaction->offset =
         MAX(merge->previous.next_offset,
-            from_first(compaction->partition, segment_of(spool, merge->first)->first_offset));
-    merge_release_segments(spool);
+            from_first(compaction->partition, segment_of(cleaner, merge->first)->first_offset));
+    merge_release_segments(cleaner);
     if (compaction->offset >= merge->end_offset)
-        return end_pass(spool); // the segment's records were deleted meanwhile
-    begin_merge(spool);
+        return end_pass(cleaner); // the segment's records were deleted meanwhile
+    begin_merge(cleaner);
 }
 
 // The keys are known up to where learning got: goes over all that is before it.
-static void begin_copy(struct spool *spool)
+static void begin_copy(struct cleaner *cleaner)
 {
-    struct compaction *compaction = &spool->compaction;
+    struct compaction *compaction = &cleaner->compaction;
     uint64_t until = compaction->offset < compaction->end ? compaction->offset : compaction->end;
     struct partition *partition = compaction->partition;
-    if (until < compaction->whole_end && until <= first_unseen(spool, partition) &&
-        !compaction_has_dirty_segment(spool, partition)) {
+    if (until < compaction->whole_end && until <= first_unseen(cleaner, partition) &&
+        !compaction_has_dirty_segment(cleaner, partition)) {
         partition->whole_offset = compaction->whole_end;
-        return end_pass(spool); // all new records are protected
+        return end_pass(cleaner); // all new records are protected
     }
     if (until <= partition->first_offset)
-        return end_pass(spool); // all of it is deleted by now
-    uint32_t last = find_segment(spool, partition, until - 1);
+        return end_pass(cleaner); // all of it is deleted by now
+    uint32_t last = find_segment(cleaner->partitions, partition, until - 1);
     compaction->rewrite.until = until;
-    compaction->end = segment_of(spool, partition_segment(partition, last))->next_offset;
+    compaction->end = segment_of(cleaner, partition_segment(partition, last))->next_offset;
     compaction->offset =
-        from_first(partition, segment_of(spool, partition_segment(partition, 0))->first_offset);
+        from_first(partition, segment_of(cleaner, partition_segment(partition, 0))->first_offset);
     if (compaction->offset >= until || compaction->offset >= compaction->end)
-        return postpone_pass(spool); // all but a gap
-    begin_merge(spool);
+        return postpone_pass(cleaner); // all but a gap
+    begin_merge(cleaner);
 }
 
 // Does for a batch what compaction_count_cleanable() does for closed segments.
-static bool is_protected(const struct spool *spool, const struct batch *batch)
+static bool is_protected(const struct cleaner *cleaner, const struct batch *batch)
 {
-    const struct compaction *compaction = &spool->compaction;
+    const struct compaction *compaction = &cleaner->compaction;
     const struct partition *partition = compaction->partition;
     uint64_t next = (uint64_t)batch_next_offset(batch);
-    uint64_t now_ms = spool_aging_time_ms(spool, compaction->rewrite.now_ms, compaction->lag_ms);
+    uint64_t now_ms =
+        cleaner_aging_time_ms(cleaner, compaction->rewrite.now_ms, compaction->lag_ms);
     uint64_t time_ms =
-        segment_at(spool, partition, find_segment(spool, partition, next - 1))->newest_ms;
+        segment_at(cleaner, partition, find_segment(cleaner->partitions, partition, next - 1))
+            ->newest_ms;
     if (batch->max_timestamp_ms > 0)
         time_ms = MIN(time_ms, (uint64_t)batch->max_timestamp_ms);
     return partition_is_held_before(partition, next) ||
@@ -214,20 +219,21 @@ static bool is_protected(const struct spool *spool, const struct batch *batch)
 }
 
 // False: there is no room for more keys, or no memory just now.
-static bool learn_batch(struct spool *spool, const struct batch *batch, bool *later)
+static bool learn_batch(struct cleaner *cleaner, const struct batch *batch, bool *later)
 {
-    struct compaction *compaction = &spool->compaction;
+    struct compaction *compaction = &cleaner->compaction;
     struct record_reader reader;
     struct record record;
     struct extent *room;
     bool fits = true;
-    if (compaction->whole_end > 0 && is_protected(spool, batch)) {
+    if (compaction->whole_end > 0 && is_protected(cleaner, batch)) {
         compaction->end = compaction->closed = compaction->offset;
         return true;
     }
     bool has_keys = !(batch->attributes & BATCH_CONTROL) &&
-                    !isolation_is_aborted(spool, compaction->partition, batch);
-    enum error error = has_keys ? records_open(spool, batch, &reader, &room) : ERROR_EMPTY;
+                    !isolation_is_aborted(cleaner->partitions, compaction->partition, batch);
+    enum error error =
+        has_keys ? records_open(cleaner->partitions, batch, &reader, &room) : ERROR_EMPTY;
     *later = error == ERROR_FULL;
     while (!error && fits && !record_next(&reader, &record)) {
         uint64_t offset = (uint64_t)record.offset;
@@ -237,16 +243,17 @@ static bool learn_batch(struct spool *spool, const struct batch *batch, bool *la
             compaction->offset = offset + 1;
     }
     if (!error && room)
-        spool_release(room);
+        partitions_release(room);
     if (fits && !*later)
         compaction->offset = (uint64_t)batch_next_offset(batch);
     return fits && !*later;
 }
 
 // A few bytes may be very many when they are decompressed, for which everybody waits.
-static bool has_budget(const struct spool *spool)
+static bool has_budget(const struct cleaner *cleaner)
 {
-    return spool->unpacked < spool->compaction.budget;
+    return cleaner->partitions->unpacked - cleaner->compaction.unpacked <
+           cleaner->compaction.budget;
 }
 
 // Its topic may have been deleted, and its number be another's by now.
@@ -258,62 +265,64 @@ static bool is_gone(const struct compaction *compaction)
 
 // Returns true if the read has to be repeated. An empty one may have met a batch that is not
 // durable yet, which must not be taken for a gap.
-static bool is_premature(const struct spool_read *read, enum error error)
+static bool is_premature(const struct compaction *compaction, enum error error)
 {
-    if (error || read->count > 0 || read->offset >= read->spool->compaction.end)
+    const struct store_read *read = &compaction->read;
+    if (error || read->count > 0 || read->offset >= compaction->end)
         return error == ERROR_FULL;
     const struct extent *newest = read->partition->newest;
     return newest && newest->next_offset > read->offset;
 }
 
-static void learned(struct spool_read *read, enum error error)
+static void learned(struct store_read *read, enum error error)
 {
-    struct spool *spool = read->spool;
-    struct compaction *compaction = &spool->compaction;
+    struct cleaner *cleaner = CONTAINER_OF(read, struct cleaner, compaction.read);
+    struct compaction *compaction = &cleaner->compaction;
     bool fits = true, later = false;
     compaction->under_way = false;
-    if (is_premature(read, error))
+    if (is_premature(compaction, error))
         return;
     if (error)
-        return error == ERROR_NOT_FOUND ? end_pass(spool) : postpone_pass(spool);
+        return error == ERROR_NOT_FOUND ? end_pass(cleaner) : postpone_pass(cleaner);
     if (is_gone(compaction) || compaction->partition->segment_count == 0) {
-        spool_read_end(read);
-        return end_pass(spool);
+        partition_read_end(read);
+        return end_pass(cleaner);
     }
     if (read->count == 0)
         compaction->offset = compaction->end;
-    spool->unpacked = 0;
+    compaction->unpacked = cleaner->partitions->unpacked;
     for (uint32_t i = 0; i < read->count && fits; i++) {
         struct cursor cursor = cursor_of(read->pieces[i]);
         struct batch batch;
-        while (fits && has_budget(spool) && compaction->offset < compaction->end &&
+        while (fits && has_budget(cleaner) && compaction->offset < compaction->end &&
                batch_read(&cursor, &batch) == BATCH_OK)
-            fits = learn_batch(spool, &batch, &later);
+            fits = learn_batch(cleaner, &batch, &later);
     }
-    spool_read_end(read);
+    partition_read_end(read);
     if (compaction->offset >= compaction->end || (!fits && !later))
-        begin_copy(spool);
+        begin_copy(cleaner);
 }
 
-static void read_some(struct spool *spool, void (*done)(struct spool_read *, enum error))
+static void read_some(struct cleaner *cleaner, void (*done)(struct store_read *, enum error))
 {
-    struct compaction *compaction = &spool->compaction;
+    struct compaction *compaction = &cleaner->compaction;
     enum error error;
     compaction->read.done = done;
     compaction->under_way = true;
-    if (spool_read(spool, compaction->partition, compaction->offset, compaction->budget,
-                   &compaction->read, &error))
+    if (partition_read(cleaner->partitions, compaction->partition, compaction->offset,
+                       compaction->budget, &compaction->read, &error))
         done(&compaction->read, error);
 }
 
 // An old segment is copied as a whole.
-static void end_old(struct spool *spool)
+static void end_old(struct cleaner *cleaner)
 {
-    struct compaction *compaction = &spool->compaction;
+    struct compaction *compaction = &cleaner->compaction;
     struct merge *merge = &compaction->merge;
     uint32_t rest = merge->output_size % DEVICE_BLOCK;
     memcpy(merge->whole_tail,
-           extent_memory(&spool->arena, merge->output) + merge->output_size - rest, rest);
+           extent_memory(&cleaner->partitions->arena, merge->output) + merge->output_size - rest,
+           rest);
     merge->count++;
     merge->whole = merge->grown;
     merge->whole.next_offset = merge->end_offset;
@@ -322,26 +331,28 @@ static void end_old(struct spool *spool)
         compaction->full = true;
         return;
     }
-    begin_old(spool,
-              find_segment(spool, compaction->partition, merge->first_offset) + merge->count);
+    begin_old(cleaner,
+              find_segment(cleaner->partitions, compaction->partition, merge->first_offset) +
+                  merge->count);
 }
 
 // What is left of a batch. False: it does not fit any more.
-static bool put(struct spool *spool, struct span bytes, const struct batch *batch)
+static bool put(struct cleaner *cleaner, struct span bytes, const struct batch *batch)
 {
-    struct merge *merge = &spool->compaction.merge;
+    struct merge *merge = &cleaner->compaction.merge;
     uint32_t size = (uint32_t)bytes.size;
-    if (spool->compaction.in_place || merge->grown.used + size > segment_room(&spool->directory))
+    if (cleaner->compaction.in_place || merge->grown.used + size > segment_room(cleaner->directory))
         return false;
     index_add(&merge->index, &merge->grown, merge->grown.used, load_be64(bytes.data));
-    memcpy(extent_memory(&spool->arena, merge->output) + merge->output_size, bytes.data, size);
+    memcpy(extent_memory(&cleaner->partitions->arena, merge->output) + merge->output_size,
+           bytes.data, size);
     merge->output_size += size;
     merge->grown.used += size;
     uint64_t newest_ms = (uint64_t)batch->max_timestamp_ms;
     if (batch->max_timestamp_ms <= 0) { // it is as old as its segment says
-        const struct partition *partition = spool->compaction.partition;
-        uint32_t index = find_segment(spool, partition, (uint64_t)batch->base_offset);
-        newest_ms = segment_at(spool, partition, index)->newest_ms;
+        const struct partition *partition = cleaner->compaction.partition;
+        uint32_t index = find_segment(cleaner->partitions, partition, (uint64_t)batch->base_offset);
+        newest_ms = segment_at(cleaner, partition, index)->newest_ms;
     }
     if (newest_ms > merge->grown.newest_ms)
         merge->grown.newest_ms = newest_ms;
@@ -350,9 +361,9 @@ static bool put(struct spool *spool, struct span bytes, const struct batch *batc
 
 // The merge ends before the old segment that is being copied. If that is the only one, it stays as
 // it is; and so do tombstones, because what they delete may be in there.
-static void end_early(struct spool *spool)
+static void end_early(struct cleaner *cleaner)
 {
-    struct compaction *compaction = &spool->compaction;
+    struct compaction *compaction = &cleaner->compaction;
     struct merge *merge = &compaction->merge;
     compaction->full = true;
     if (merge->count > 0)
@@ -361,17 +372,17 @@ static void end_early(struct spool *spool)
     merge->overflows = false;
     merge->grown = merge->whole;
     merge->changed = false;
-    end_old(spool);
+    end_old(cleaner);
     compaction->full = true;
 }
 
 // No reader needs a commit marker, because the last stable offset does not depend on it. An abort
 // marker is needed as long as one of its batches is left, which is the rule for tombstones too.
-static enum rewritten rewrite_batch(struct spool *spool, const struct batch *batch,
+static enum rewritten rewrite_batch(struct cleaner *cleaner, const struct batch *batch,
                                     struct span *bytes, struct extent **memory)
 {
-    struct compaction *compaction = &spool->compaction;
-    bool is_aborted = isolation_is_aborted(spool, compaction->partition, batch);
+    struct compaction *compaction = &cleaner->compaction;
+    bool is_aborted = isolation_is_aborted(cleaner->partitions, compaction->partition, batch);
     enum rewritten rewritten = REWRITTEN_GONE;
     *memory = NULL;
     if ((uint64_t)batch->base_offset >= compaction->closed)
@@ -379,11 +390,11 @@ static enum rewritten rewrite_batch(struct spool *spool, const struct batch *bat
     if (batch->attributes & BATCH_CONTROL)
         rewritten = compaction->rewrite.keeps_tombstones ? REWRITTEN_SAME : REWRITTEN_GONE;
     else if (!is_aborted)
-        rewritten = batch_rewrite(spool, &compaction->rewrite, batch, bytes, memory);
+        rewritten = batch_rewrite(cleaner->partitions, &compaction->rewrite, batch, bytes, memory);
     // The batch before the last stable offset stays even if nothing is left of it. Without it, a
     // consumer's position would not reach the end of what the consumer may read.
     if (rewritten != REWRITTEN_GONE ||
-        (uint64_t)batch_next_offset(batch) < spool_offsets(compaction->partition).stable)
+        (uint64_t)batch_next_offset(batch) < partition_offsets(compaction->partition).stable)
         return rewritten;
     compaction->rewrite.keeps_tombstones |= is_aborted;
     return REWRITTEN_SAME;
@@ -391,11 +402,11 @@ static enum rewritten rewrite_batch(struct spool *spool, const struct batch *bat
 
 // Fills the new segment with the first records of a batch, of which `size` bytes are left. Returns
 // false if none fits.
-static bool split_batch(struct spool *spool, const struct batch *batch, size_t size)
+static bool split_batch(struct cleaner *cleaner, const struct batch *batch, size_t size)
 {
-    struct compaction *compaction = &spool->compaction;
+    struct compaction *compaction = &cleaner->compaction;
     struct rewrite *rewrite = &compaction->rewrite;
-    uint32_t room = segment_room(&spool->directory) - compaction->merge.grown.used;
+    uint32_t room = segment_room(cleaner->directory) - compaction->merge.grown.used;
     uint64_t from = MAX(compaction->offset, (uint64_t)batch->base_offset);
     bool continues =
         compaction->merge.count > 0 ? compaction->packs : rewrite->mode == REWRITE_NO_HORIZONS;
@@ -406,12 +417,12 @@ static bool split_batch(struct spool *spool, const struct batch *batch, size_t s
         struct extent *memory;
         struct span bytes;
         rewrite->to = from + count;
-        enum rewritten rewritten = rewrite_batch(spool, batch, &bytes, &memory);
+        enum rewritten rewritten = rewrite_batch(cleaner, batch, &bytes, &memory);
         rewrite->to = UINT64_MAX;
         bool fits = rewritten == REWRITTEN_GONE ||
-                    (rewritten == REWRITTEN_SMALLER && put(spool, bytes, batch));
+                    (rewritten == REWRITTEN_SMALLER && put(cleaner, bytes, batch));
         if (memory)
-            spool_release(memory);
+            partitions_release(memory);
         if (fits) {
             compaction->offset = rewrite->from = from + count;
             return compaction->merge.changed = true;
@@ -422,28 +433,28 @@ static bool split_batch(struct spool *spool, const struct batch *batch, size_t s
 
 // Ends a merge whose next batch cannot be written. If not even one old segment fits, the merge
 // spills or is repeated in the next mode: see replace_some().
-static void overflow(struct spool *spool)
+static void overflow(struct cleaner *cleaner)
 {
-    struct compaction *compaction = &spool->compaction;
+    struct compaction *compaction = &cleaner->compaction;
     compaction->merge.overflows = compaction->full = true;
     if (compaction->in_place ||
         (compaction->rewrite.mode == REWRITE_SMALLEST && compaction->merge.previous.used == 0))
-        end_early(spool);
+        end_early(cleaner);
 }
 
 // False: copying does not go on with the next batch just now.
-static bool copy_batch(struct spool *spool, const struct batch *batch)
+static bool copy_batch(struct cleaner *cleaner, const struct batch *batch)
 {
-    struct compaction *compaction = &spool->compaction;
+    struct compaction *compaction = &cleaner->compaction;
     struct merge *merge = &compaction->merge;
     struct extent *memory;
     struct span bytes = batch->bytes;
     uint32_t room = extent_capacity(merge->output) - merge->output_size;
     while (!compaction->full && (uint64_t)batch->base_offset >= merge->end_offset)
-        end_old(spool);
+        end_old(cleaner);
     if (compaction->full)
         return false;
-    enum rewritten rewritten = rewrite_batch(spool, batch, &bytes, &memory);
+    enum rewritten rewritten = rewrite_batch(cleaner, batch, &bytes, &memory);
     if (rewritten != REWRITTEN_SMALLER)
         bytes = batch->bytes;
     if (rewritten == REWRITTEN_UNREADABLE)
@@ -453,54 +464,55 @@ static bool copy_batch(struct spool *spool, const struct batch *batch)
     bool is_ready = rewritten != REWRITTEN_LATER && bytes.size <= room;
     merge->output_wanted = bytes.size > room ? (uint32_t)bytes.size : 0;
     bool goes_on =
-        is_ready && !repeats_records && (rewritten == REWRITTEN_GONE || put(spool, bytes, batch));
+        is_ready && !repeats_records && (rewritten == REWRITTEN_GONE || put(cleaner, bytes, batch));
     if (memory)
-        spool_release(memory);
+        partitions_release(memory);
     if (goes_on) {
         merge->changed |= is_changed;
         compaction->offset = (uint64_t)batch_next_offset(batch);
-    } else if (is_ready && (repeats_records || !split_batch(spool, batch, bytes.size))) {
-        overflow(spool);
+    } else if (is_ready && (repeats_records || !split_batch(cleaner, batch, bytes.size))) {
+        overflow(cleaner);
     }
     return goes_on;
 }
 
 static void copy_flushed(struct device_operation *operation, enum error error)
 {
-    struct spool *spool = spool_of(operation, compaction.operation);
-    spool->compaction.under_way = false;
+    struct cleaner *cleaner = CONTAINER_OF(operation, struct cleaner, compaction.operation);
+    cleaner->compaction.under_way = false;
     if (error)
-        return spool_fail(spool, error);
-    spool->compaction.step = COMPACT_REPLACE;
+        return journal_fail(cleaner->journal, error);
+    cleaner->compaction.step = COMPACT_REPLACE;
 }
 
 // Overwrites the residue after the new segment's records, and then flushes the segment.
 static void finish_copy(struct device_operation *operation, enum error error)
 {
-    struct spool *spool = spool_of(operation, compaction.operation);
-    struct merge *merge = &spool->compaction.merge;
-    if (error || spool->failed)
-        return copy_flushed(operation, error ? error : spool->failed);
-    spool->compaction.under_way = true;
+    struct cleaner *cleaner = CONTAINER_OF(operation, struct cleaner, compaction.operation);
+    struct merge *merge = &cleaner->compaction.merge;
+    if (error || cleaner->journal->failed)
+        return copy_flushed(operation, error ? error : cleaner->journal->failed);
+    cleaner->compaction.under_way = true;
     if (merge->output_from == 0 || merge->output_from >= merge->residue_end) {
         operation->done = copy_flushed;
-        return device_flush(spool->device, operation);
+        return device_flush(cleaner->journal->device, operation);
     }
     uint32_t size = MIN(merge->residue_end - merge->output_from, ERASE_RANGE);
     merge->residue_end -= size;
     operation->done = finish_copy;
-    erase_write_zeros(spool, segment_offset(&spool->layout, merge->segment) + merge->residue_end,
-                      size, operation);
+    erase_write_zeros(
+        cleaner, segment_offset(&cleaner->journal->layout, merge->segment) + merge->residue_end,
+        size, operation);
 }
 
 static void copy_written(struct device_operation *operation, enum error error)
 {
-    struct spool *spool = spool_of(operation, compaction.operation);
-    struct compaction *compaction = &spool->compaction;
+    struct cleaner *cleaner = CONTAINER_OF(operation, struct cleaner, compaction.operation);
+    struct compaction *compaction = &cleaner->compaction;
     compaction->under_way = false;
     extent_release(compaction->merge.output);
     if (error)
-        return spool_fail(spool, error);
+        return journal_fail(cleaner->journal, error);
     if (compaction->full && compaction->merge.is_dry_run)
         compaction->step = COMPACT_REPLACE;
     else if (compaction->full)
@@ -519,11 +531,11 @@ static void discard_overflow(struct merge *merge, uint8_t *memory)
 }
 
 // Writes whole blocks, and keeps the last one for what follows; at the end, that too.
-static void write_copy(struct spool *spool)
+static void write_copy(struct cleaner *cleaner)
 {
-    struct compaction *compaction = &spool->compaction;
+    struct compaction *compaction = &cleaner->compaction;
     struct merge *merge = &compaction->merge;
-    uint8_t *memory = extent_memory(&spool->arena, merge->output);
+    uint8_t *memory = extent_memory(&cleaner->partitions->arena, merge->output);
     if (compaction->full && merge->count > 0 && !merge_takes_from_next(compaction))
         discard_overflow(merge, memory);
     uint32_t rest = merge->output_size % DEVICE_BLOCK, size = merge->output_size - rest;
@@ -533,7 +545,7 @@ static void write_copy(struct spool *spool)
         size += DEVICE_BLOCK;
     }
     struct device_write write = {
-        .offset = segment_offset(&spool->layout, merge->segment) + merge->output_from,
+        .offset = segment_offset(&cleaner->journal->layout, merge->segment) + merge->output_from,
         .memory = memory,
         .size = size,
     };
@@ -543,16 +555,16 @@ static void write_copy(struct spool *spool)
     compaction->under_way = true;
     if (size == 0 || merge->is_dry_run)
         return copy_written(&compaction->operation, ERROR_NONE);
-    segment_of(spool, merge->segment)->residue = RESIDUE_CERTAIN; // unless the merge is committed
+    segment_of(cleaner, merge->segment)->residue = RESIDUE_CERTAIN; // unless the merge is committed
     merge->residue_end = MAX(merge->residue_end, merge->output_from);
-    device_write(spool->device, &write, false, &compaction->operation);
+    device_write(cleaner->journal->device, &write, false, &compaction->operation);
 }
 
 // Whether the old segments are still there: they go from the first one on.
-static bool is_kept(struct spool *spool)
+static bool is_kept(struct cleaner *cleaner)
 {
-    const struct compaction *compaction = &spool->compaction;
-    const struct segment *first = segment_of(spool, compaction->merge.first);
+    const struct compaction *compaction = &cleaner->compaction;
+    const struct segment *first = segment_of(cleaner, compaction->merge.first);
     return first->partition == compaction->partition &&
            first->mark == compaction->merge.first_mark &&
            (compaction->merge.previous.used == 0 ||
@@ -569,85 +581,85 @@ static bool is_known_to_change(const struct compaction *compaction)
 }
 
 // Starts the merge again, unless all of its output is still in memory.
-static void end_dry_run(struct spool *spool)
+static void end_dry_run(struct cleaner *cleaner)
 {
-    struct compaction *compaction = &spool->compaction;
+    struct compaction *compaction = &cleaner->compaction;
     struct merge *merge = &compaction->merge;
     if (merge->output_from == 0) {
         merge->is_dry_run = false;
-        return write_copy(spool);
+        return write_copy(cleaner);
     }
     extent_release(merge->output);
     compaction->rewrite.keeps_tombstones = merge->kept_tombstones;
-    rewind_merge(spool);
+    rewind_merge(cleaner);
     merge->is_dry_run = false;
 }
 
-static void copied(struct spool_read *read, enum error error)
+static void copied(struct store_read *read, enum error error)
 {
-    struct spool *spool = read->spool;
-    struct compaction *compaction = &spool->compaction;
+    struct cleaner *cleaner = CONTAINER_OF(read, struct cleaner, compaction.read);
+    struct compaction *compaction = &cleaner->compaction;
     struct merge *merge = &compaction->merge;
     uint64_t size = merge->output_size;
     uint8_t *memory;
     compaction->under_way = false;
-    if (is_premature(read, error))
+    if (is_premature(compaction, error))
         return;
-    if (error || !is_kept(spool)) {
-        spool_read_end(read);
-        return !error || error == ERROR_NOT_FOUND ? end_pass(spool) : postpone_pass(spool);
+    if (error || !is_kept(cleaner)) {
+        partition_read_end(read);
+        return !error || error == ERROR_NOT_FOUND ? end_pass(cleaner) : postpone_pass(cleaner);
     }
     for (uint32_t i = 0; i < read->count; i++)
         size += COMPRESSED_SIZE_MAX(read->pieces[i].size);
     size = MAX(size, merge->output_size + merge->output_wanted);
-    merge->output = spool_reserve(spool, (uint32_t)size + DEVICE_BLOCK, &memory);
+    merge->output = partitions_reserve(cleaner->partitions, (uint32_t)size + DEVICE_BLOCK, &memory);
     if (!merge->output)
-        return spool_read_end(read);
+        return partition_read_end(read);
     memcpy(memory, merge->tail, merge->output_size);
     if (read->rotten)
-        end_early(spool); // rot stays where it is, to be looked at
+        end_early(cleaner); // rot stays where it is, to be looked at
     bool goes_on = !compaction->full;
-    spool->unpacked = 0;
+    compaction->unpacked = cleaner->partitions->unpacked;
     for (uint32_t i = 0; i < read->count && goes_on; i++) {
         struct cursor cursor = cursor_of(read->pieces[i]);
         struct batch batch;
-        while (goes_on && has_budget(spool) && batch_read(&cursor, &batch) == BATCH_OK)
-            goes_on = copy_batch(spool, &batch);
+        while (goes_on && has_budget(cleaner) && batch_read(&cursor, &batch) == BATCH_OK)
+            goes_on = copy_batch(cleaner, &batch);
     }
     if (read->count == 0)
         compaction->offset = MAX(compaction->offset, merge->end_offset);
     while (!compaction->full && compaction->offset >= merge->end_offset)
-        end_old(spool);
-    spool_read_end(read);
+        end_old(cleaner);
+    partition_read_end(read);
     if (merge->is_dry_run && is_known_to_change(compaction))
-        return end_dry_run(spool);
-    write_copy(spool);
+        return end_dry_run(cleaner);
+    write_copy(cleaner);
 }
 
-static void copy_some(struct spool *spool)
+static void copy_some(struct cleaner *cleaner)
 {
-    struct compaction *compaction = &spool->compaction;
+    struct compaction *compaction = &cleaner->compaction;
     struct merge *merge = &compaction->merge;
     if (merge->segment == SEGMENT_NONE && !compaction->in_place) {
-        if (spool->directory.free_count == 0)
-            return end_pass(spool);
-        uint32_t number = segment_next_free(spool);
+        if (cleaner->directory->free_count == 0)
+            return end_pass(cleaner);
+        uint32_t number = segment_next_free(cleaner->partitions);
         if (number == SEGMENT_NONE)
             return;
-        directory_reserve(&spool->directory, number);
+        directory_reserve(cleaner->directory, number);
         merge->segment = number;
-        if (segment_of(spool, number)->residue != RESIDUE_NONE)
-            merge->residue_end = segment_room(&spool->directory);
+        if (segment_of(cleaner, number)->residue != RESIDUE_NONE)
+            merge->residue_end = segment_room(cleaner->directory);
         index_init(&merge->index, number, merge->mark);
     }
-    read_some(spool, copied);
+    read_some(cleaner, copied);
 }
 
-static void repeat_merge(struct spool *spool)
+static void repeat_merge(struct cleaner *cleaner)
 {
-    struct compaction *compaction = &spool->compaction;
+    struct compaction *compaction = &cleaner->compaction;
     struct merge *merge = &compaction->merge;
-    bool is_full = space_available(spool, NULL) == 0;
+    bool is_full = space_available(cleaner, NULL) == 0;
     if (compaction->rewrite.mode == REWRITE_SMALLEST) {
         merge->previous = (struct segment){.used = 0};
     } else if (compaction->rewrite.mode == REWRITE_PLAIN && !is_full) {
@@ -656,28 +668,28 @@ static void repeat_merge(struct spool *spool)
         compaction->rewrite.mode = REWRITE_SMALLEST;
         merge->lacking_count = is_full ? merge->spill_count + 1 : 0;
     }
-    rewind_merge(spool);
+    rewind_merge(cleaner);
 }
 
-static void replace_some(struct spool *spool)
+static void replace_some(struct cleaner *cleaner)
 {
-    struct compaction *compaction = &spool->compaction;
+    struct compaction *compaction = &cleaner->compaction;
     struct merge *merge = &compaction->merge;
-    if (!is_kept(spool))
-        return end_pass(spool);
-    if (merge->grown.used > 0 && merge_may_spill(spool))
-        return merge_spill(spool);
+    if (!is_kept(cleaner))
+        return end_pass(cleaner);
+    if (merge->grown.used > 0 && merge_may_spill(cleaner))
+        return merge_spill(cleaner);
     if (merge->count == 0)
-        return repeat_merge(spool);
+        return repeat_merge(cleaner);
     if (merge_has_effect(compaction)) {
         if (merge_includes_newest(compaction) && merge->whole.used == 0)
-            return postpone_pass(spool); // corruption has taken the last batch
-        if (!merge_commit(spool))
+            return postpone_pass(cleaner); // corruption has taken the last batch
+        if (!merge_commit(cleaner))
             return;
     } else if (!compaction->in_place) {
-        segment_of(spool, merge->first)->clean = merge_is_clean(compaction);
+        segment_of(cleaner, merge->first)->clean = merge_is_clean(compaction);
     }
-    merge_release_segments(spool);
+    merge_release_segments(cleaner);
     if (merge_takes_from_next(compaction)) {
         merge->previous = merge->grown;
         merge->previous.mark = merge->mark;
@@ -686,12 +698,12 @@ static void replace_some(struct spool *spool)
         merge->previous = (struct segment){.used = 0};
         compaction->offset = merge->whole.next_offset;
     }
-    if (compaction->in_place && spool->directory.free_count > 0)
-        return end_pass(spool); // the next pass has a segment to copy to
+    if (compaction->in_place && cleaner->directory->free_count > 0)
+        return end_pass(cleaner); // the next pass has a segment to copy to
     if (compaction->offset >= compaction->end)
-        return compaction->in_place ? postpone_pass(spool) : complete_pass(spool);
+        return compaction->in_place ? postpone_pass(cleaner) : complete_pass(cleaner);
     compaction->rewrite.mode = REWRITE_PLAIN;
-    begin_merge(spool);
+    begin_merge(cleaner);
 }
 
 // Returns true if the topic's settings no longer allow what the pass is doing.
@@ -705,39 +717,39 @@ static bool is_outdated(const struct compaction *compaction)
 }
 
 // Offset commits must not wait for a long pass over another topic when their reserve is used up.
-static void prefer_offsets(struct spool *spool, uint64_t now_ms)
+static void prefer_offsets(struct cleaner *cleaner, uint64_t now_ms)
 {
-    struct partition *offsets = offsets_partition(spool);
-    if (!offsets || spool->compaction.partition == offsets || space_free(spool) == 0 ||
-        space_available(spool, offsets) > 0 || !compaction_is_dirty(spool, offsets, now_ms))
+    struct partition *offsets = offsets_partition(cleaner->partitions);
+    if (!offsets || cleaner->compaction.partition == offsets || space_free(cleaner) == 0 ||
+        space_available(cleaner, offsets) > 0 || !compaction_is_dirty(cleaner, offsets, now_ms))
         return;
-    if (spool->compaction.partition)
-        end_pass(spool);
-    begin_pass(spool, offsets, now_ms);
+    if (cleaner->compaction.partition)
+        end_pass(cleaner);
+    begin_pass(cleaner, offsets, now_ms);
 }
 
-static void go_on(struct spool *spool)
+static void go_on(struct cleaner *cleaner)
 {
-    switch (spool->compaction.step) {
+    switch (cleaner->compaction.step) {
     case COMPACT_LEARN:
-        return read_some(spool, learned);
+        return read_some(cleaner, learned);
     case COMPACT_COPY:
-        return copy_some(spool);
+        return copy_some(cleaner);
     case COMPACT_REPLACE:
-        return replace_some(spool);
+        return replace_some(cleaner);
     }
 }
 
-bool spool_compact(struct spool *spool, uint64_t now_ms, uint32_t budget)
+bool cleaner_compact(struct cleaner *cleaner, uint64_t now_ms, uint32_t budget)
 {
-    struct compaction *compaction = &spool->compaction;
-    if (compaction->under_way || spool->failed)
-        return !spool->failed;
+    struct compaction *compaction = &cleaner->compaction;
+    if (compaction->under_way || cleaner->journal->failed)
+        return !cleaner->journal->failed;
     if (compaction->partition && (is_gone(compaction) || is_outdated(compaction)))
-        end_pass(spool);
-    prefer_offsets(spool, now_ms);
+        end_pass(cleaner);
+    prefer_offsets(cleaner, now_ms);
     if (!compaction->partition)
-        find_partition(spool, now_ms);
+        find_partition(cleaner, now_ms);
     if (!compaction->partition)
         return false;
     compaction->budget = budget;
@@ -745,7 +757,7 @@ bool spool_compact(struct spool *spool, uint64_t now_ms, uint32_t budget)
     compaction->searched = 0;
     uint64_t offset = compaction->offset;
     enum compaction_step step = compaction->step;
-    go_on(spool);
+    go_on(cleaner);
     compaction->progresses = compaction->under_way || !compaction->partition ||
                              compaction->offset != offset || compaction->step != step;
     if (compaction->progresses)
@@ -753,13 +765,13 @@ bool spool_compact(struct spool *spool, uint64_t now_ms, uint32_t budget)
     return true;
 }
 
-uint32_t spool_compaction_due(const struct spool *spool)
+uint32_t compaction_due_bytes(const struct cleaner *cleaner)
 {
-    const struct compaction *compaction = &spool->compaction;
-    if (!compaction->progresses || compaction->under_way || spool->failed)
+    const struct compaction *compaction = &cleaner->compaction;
+    if (!compaction->progresses || compaction->under_way || cleaner->journal->failed)
         return 0;
     if (compaction->debt >= LARGE_DEBT || compaction->copies_newest ||
-        (compaction->partition && space_is_short(spool)))
+        (compaction->partition && space_is_short(cleaner)))
         return LARGE_STEP;
-    return compaction->debt >= SPOOL_COMPACT_STEP ? SPOOL_COMPACT_STEP : 0;
+    return compaction->debt >= STORE_COMPACT_STEP ? STORE_COMPACT_STEP : 0;
 }

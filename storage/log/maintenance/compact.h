@@ -21,10 +21,8 @@
 // learns the same keys again, also after a restart.
 #pragma once
 
-#include "storage/log/directory.h"
-#include "storage/log/index.h"
-#include "storage/log/rewrite.h"
-#include "storage/log/spool.h"
+#include "storage/log/maintenance/rewrite.h"
+#include "storage/log/partitions/index.h"
 
 // Bytes of work for each appended byte. At the default dirty ratio, a pass reads three.
 #define COMPACTION_DEBT_FACTOR 8u
@@ -72,6 +70,7 @@ struct compaction {
     bool in_place;      // no segment is free: the pass only frees one in which nothing is left
     uint64_t lag_ms;    // the topic's minimum compaction lag when the pass began
     uint32_t budget;    // bytes
+    uint64_t unpacked;  // that of the partitions when the step began
     uint64_t offset;    // where to go on
     uint64_t end;       // of what the step looks at
     uint64_t closed;    // the end of the records that may be changed
@@ -84,7 +83,7 @@ struct compaction {
     struct keys *keys;  // owned
     struct rewrite rewrite;
     struct merge merge;
-    struct spool_read read;
+    struct store_read read;
     struct device_operation operation;
 };
 

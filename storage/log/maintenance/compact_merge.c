@@ -1,15 +1,15 @@
 // The new segments of a merge, and the journal entry that puts them in the place of the old ones.
 // The log's thread.
-#include "storage/log/compact_merge_priv.h"
-#include "storage/log/compact_progress_priv.h"
+#include "storage/log/maintenance/compact_merge_priv.h"
+#include "storage/log/maintenance/compact_progress_priv.h"
 
-void merge_release_segments(struct spool *spool)
+void merge_release_segments(struct cleaner *cleaner)
 {
-    struct merge *merge = &spool->compaction.merge;
+    struct merge *merge = &cleaner->compaction.merge;
     while (merge->spill_count > 0)
-        directory_unreserve(&spool->directory, merge->spills[--merge->spill_count].segment);
+        directory_unreserve(cleaner->directory, merge->spills[--merge->spill_count].segment);
     if (merge->segment != SEGMENT_NONE)
-        directory_unreserve(&spool->directory, merge->segment);
+        directory_unreserve(cleaner->directory, merge->segment);
     merge->segment = SEGMENT_NONE;
 }
 
@@ -24,19 +24,20 @@ void merge_begin_segment(struct compaction *compaction, uint64_t first_offset)
     compaction->step = COMPACT_COPY;
 }
 
-bool merge_may_spill(const struct spool *spool)
+bool merge_may_spill(const struct cleaner *cleaner)
 {
-    const struct compaction *compaction = &spool->compaction;
+    const struct compaction *compaction = &cleaner->compaction;
     return compaction->rewrite.mode == REWRITE_NO_HORIZONS && compaction->merge.count == 0 &&
            compaction->merge.spill_count < FORMAT_SPILLS_MAX &&
-           compaction->partition != offsets_partition(spool) && space_available(spool, NULL) > 0;
+           compaction->partition != offsets_partition(cleaner->partitions) &&
+           space_available(cleaner, NULL) > 0;
 }
 
-void merge_spill(struct spool *spool)
+void merge_spill(struct cleaner *cleaner)
 {
-    struct compaction *compaction = &spool->compaction;
+    struct compaction *compaction = &cleaner->compaction;
     struct merge *merge = &compaction->merge;
-    if (space_takeable(spool, NULL) == 0)
+    if (space_takeable(cleaner, NULL) == 0)
         return;
     uint64_t newest_ms = limit_time(merge->grown.newest_ms, compaction->rewrite.now_ms);
     merge->spill_indexes[merge->spill_count] = merge->index;
@@ -90,15 +91,15 @@ bool merge_has_effect(const struct compaction *compaction)
 }
 
 // Returns an ENTRY_MERGED where that is enough.
-static struct entry_packed describe_merge(const struct spool *spool)
+static struct entry_packed describe_merge(const struct cleaner *cleaner)
 {
-    const struct compaction *compaction = &spool->compaction;
+    const struct compaction *compaction = &cleaner->compaction;
     const struct merge *merge = &compaction->merge;
     uint64_t newest_ms = limit_time(merge->whole.newest_ms, compaction->rewrite.now_ms);
     uint64_t previous_ms = limit_time(merge->previous.newest_ms, compaction->rewrite.now_ms);
     struct entry_packed entry = {
         .merged = {.entry = {.size = sizeof(entry), .type = ENTRY_PACKED},
-                   .partition = partition_number(&spool->directory, compaction->partition),
+                   .partition = partition_number(cleaner->directory, compaction->partition),
                    .first = merge->first,
                    .count = merge->count,
                    .segment = merge->whole.used > 0 ? merge->segment : SEGMENT_NONE,
@@ -120,38 +121,39 @@ static struct entry_packed describe_merge(const struct spool *spool)
     return entry;
 }
 
-bool merge_commit(struct spool *spool)
+bool merge_commit(struct cleaner *cleaner)
 {
-    struct compaction *compaction = &spool->compaction;
+    struct compaction *compaction = &cleaner->compaction;
     struct merge *merge = &compaction->merge;
     struct partition *partition = compaction->partition;
-    const struct entry_packed entry = describe_merge(spool);
+    const struct entry_packed entry = describe_merge(cleaner);
     uint64_t before = partition->size;
     CHECK(!merge->is_dry_run);
     uint32_t spills_size = merge->spill_count * (uint32_t)sizeof(struct spill);
-    if (!journal_fits(spool, sizeof(entry) + spills_size) ||
+    if (!journal_fits(cleaner->journal, sizeof(entry) + spills_size) ||
         partition_make_room(partition, merge->spill_count))
         return false;
     if (merge_includes_newest(compaction)) {
         if (partition->open)
-            run_close(spool, partition);
-        index_forget(spool, partition);
+            run_close(cleaner->partitions, partition);
+        index_forget(cleaner->partitions, partition);
     }
-    forget_extents(partition, spool->directory.segments[merge->first].first_offset,
+    forget_extents(partition, cleaner->directory->segments[merge->first].first_offset,
                    merge->whole.next_offset);
-    enum error error = journal_change(spool, &entry.merged.entry, merge->spills, spills_size);
+    enum error error =
+        partitions_change(cleaner->partitions, &entry.merged.entry, merge->spills, spills_size);
     CHECK(!error);
-    journal_group(spool)->lasting = true; // the old segments are reused only after that
-    spool->figures.compacted += before - MIN(partition->size, before);
-    spool->figures.merges++;
+    journal_group(cleaner->journal)->lasting = true; // the old segments are reused only after that
+    cleaner->journal->figures.compacted += before - MIN(partition->size, before);
+    cleaner->journal->figures.merges++;
     while (merge->spill_count > 0)
-        index_write(spool, &merge->spill_indexes[--merge->spill_count]);
+        index_write(cleaner->partitions, &merge->spill_indexes[--merge->spill_count]);
     if (entry.merged.segment == SEGMENT_NONE)
         return true;
     merge->segment = SEGMENT_NONE;
     while (!merge_takes_from_next(compaction) &&
            merge->index.entries[merge->index.count - 1].at >= merge->whole.used)
         merge->index.count--;
-    index_write(spool, &merge->index);
+    index_write(cleaner->partitions, &merge->index);
     return true;
 }

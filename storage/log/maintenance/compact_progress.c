@@ -1,6 +1,6 @@
 // Records in a partition what a pass of compaction has done. The log's thread.
 #include "base/log.h"
-#include "storage/log/compact_progress_priv.h"
+#include "storage/log/maintenance/compact_progress_priv.h"
 
 void compaction_note_skip(struct compaction *compaction)
 {
@@ -25,10 +25,10 @@ void compaction_note_skip(struct compaction *compaction)
     partition->has_skipped = true;
 }
 
-void compaction_note_space(const struct spool *spool, struct partition *partition)
+void compaction_note_space(const struct cleaner *cleaner, struct partition *partition)
 {
     if (partition->lacking_count > 0 && !partition->has_skipped &&
-        space_available(spool, NULL) >= partition->lacking_count)
+        space_available(cleaner, NULL) >= partition->lacking_count)
         partition->tried_offset = partition->lacking_count = 0;
 }
 

@@ -14,7 +14,7 @@
 
 #define ERASE_RANGE (256U << 10) // bytes of one read or write
 
-struct spool;
+struct cleaner;
 
 struct eraser {
     uint8_t *memory; // of ERASE_RANGE bytes; owned
@@ -27,8 +27,8 @@ struct eraser {
 };
 
 // Suspects all free segments of a log that has been recovered, if it has a compacted topic.
-void erase_suspect_free_segments(struct spool *spool);
+void erase_suspect_free_segments(struct cleaner *cleaner);
 
 // Starts to write zeros at a byte `offset` of the device. `size` is at most ERASE_RANGE.
-void erase_write_zeros(struct spool *spool, uint64_t offset, uint32_t size,
+void erase_write_zeros(struct cleaner *cleaner, uint64_t offset, uint32_t size,
                        struct device_operation *operation);

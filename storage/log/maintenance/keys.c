@@ -1,4 +1,4 @@
-#include "storage/log/keys.h"
+#include "storage/log/maintenance/keys.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
-#include "storage/log/rewrite.h"
+#include "storage/log/maintenance/rewrite.h"
 
-#include "storage/log/spool_priv.h"
+#include "storage/log/maintenance/cleaner.h"
 #include "storage/record/batch_builder.h"
 
 #define GROWTH_OF_RECORD 16u // bytes: numbers may be longer than they were
@@ -86,7 +86,7 @@ static struct batch split_header(const struct rewrite *rewrite, const struct bat
 }
 
 // Copies what is kept. A builder writes to `memory`, and what is compressed follows that.
-static enum error copy(struct spool *spool, const struct rewrite *rewrite,
+static enum error copy(struct partitions *partitions, const struct rewrite *rewrite,
                        const struct batch *batch, struct record_reader reader, bool tombstones,
                        struct span memory, struct span *bytes)
 {
@@ -107,19 +107,21 @@ static enum error copy(struct spool *spool, const struct rewrite *rewrite,
         error = ERROR_FULL;
     enum compression codec = batch_compression(batch);
     if (!error)
-        error = batch_builder_finish(&builder, codec, spool->compressor, at + builder.size, bytes);
+        error =
+            batch_builder_finish(&builder, codec, partitions->compressor, at + builder.size, bytes);
     if (error || rewrite->mode != REWRITE_SMALLEST || bytes->size <= batch->bytes.size)
         return error;
     // Its producer may have compressed it better than we do. Snappy has no levels.
     if (builder.size <= STRONG_SIZE_MAX && codec != COMPRESSION_SNAPPY) {
-        compressor_set_strong(spool->compressor, true);
-        error = batch_builder_finish(&builder, codec, spool->compressor, at + builder.size, bytes);
-        compressor_set_strong(spool->compressor, false);
+        compressor_set_strong(partitions->compressor, true);
+        error =
+            batch_builder_finish(&builder, codec, partitions->compressor, at + builder.size, bytes);
+        compressor_set_strong(partitions->compressor, false);
     }
     return bytes->size > COMPRESSED_SIZE_MAX(batch->bytes.size) ? ERROR_TOO_LARGE : error;
 }
 
-static enum rewritten rewrite_records(struct spool *spool, struct rewrite *rewrite,
+static enum rewritten rewrite_records(struct partitions *partitions, struct rewrite *rewrite,
                                       const struct batch *batch, const struct record_reader *reader,
                                       struct span *bytes, struct extent **memory)
 {
@@ -140,17 +142,17 @@ static enum rewritten rewrite_records(struct spool *spool, struct rewrite *rewri
                    (uint64_t)GROWTH_OF_RECORD * contents.kept;
     uint64_t size = raw + COMPRESSED_SIZE_MAX(raw);
     uint8_t *at;
-    if (size > largest_region(spool))
+    if (size > largest_region(partitions))
         return REWRITTEN_UNREADABLE;
-    *memory = spool_reserve(spool, (uint32_t)size, &at);
+    *memory = partitions_reserve(partitions, (uint32_t)size, &at);
     if (!*memory)
         return REWRITTEN_LATER;
     enum error error =
-        copy(spool, rewrite, batch, *reader, contents.tombstones, span_of(at, size), bytes);
+        copy(partitions, rewrite, batch, *reader, contents.tombstones, span_of(at, size), bytes);
     return error ? REWRITTEN_UNREADABLE : REWRITTEN_SMALLER;
 }
 
-enum rewritten batch_rewrite(struct spool *spool, struct rewrite *rewrite,
+enum rewritten batch_rewrite(struct partitions *partitions, struct rewrite *rewrite,
                              const struct batch *batch, struct span *bytes, struct extent **memory)
 {
     struct record_reader reader;
@@ -158,11 +160,11 @@ enum rewritten batch_rewrite(struct spool *spool, struct rewrite *rewrite,
     *memory = NULL;
     if (is_expired(rewrite, batch))
         return REWRITTEN_GONE;
-    enum error error = records_open(spool, batch, &reader, &room);
+    enum error error = records_open(partitions, batch, &reader, &room);
     if (error)
         return error == ERROR_FULL ? REWRITTEN_LATER : REWRITTEN_UNREADABLE;
-    enum rewritten rewritten = rewrite_records(spool, rewrite, batch, &reader, bytes, memory);
+    enum rewritten rewritten = rewrite_records(partitions, rewrite, batch, &reader, bytes, memory);
     if (room)
-        spool_release(room);
+        partitions_release(room);
     return rewritten;
 }

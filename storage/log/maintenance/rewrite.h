@@ -2,12 +2,12 @@
 // headers, the producer and the compression.
 #pragma once
 
-#include "storage/log/keys.h"
+#include "storage/log/maintenance/keys.h"
 #include "storage/record/batch.h"
 
 struct clock_history;
 struct extent;
-struct spool;
+struct partitions;
 
 enum rewrite_mode {
     REWRITE_PLAIN,
@@ -39,5 +39,5 @@ enum rewritten {
 };
 
 // `*bytes` lie in `*memory`, which the caller releases if it is not NULL.
-enum rewritten batch_rewrite(struct spool *spool, struct rewrite *rewrite,
+enum rewritten batch_rewrite(struct partitions *partitions, struct rewrite *rewrite,
                              const struct batch *batch, struct span *bytes, struct extent **memory);

@@ -5,11 +5,31 @@
 //
 // A closed segment occupies its full size however little it holds. A partition therefore rolls only
 // where that lets records go earlier, and never at the cost of filling the log.
-#include "storage/log/compact_due_priv.h"
+#include "storage/log/maintenance/compact_due_priv.h"
 
 #define SEGMENT_MS_DEFAULT  (7ull * 24 * 3600 * 1000)
 #define ROLLS_PER_RETENTION 4u // more would barely shorten the life of a record
 #define SPARSE_SEGMENTS_MAX 8u // mostly empty segments that a partition may have
+
+enum error take_segment(struct cleaner *cleaner, struct partition *partition)
+{
+    bool borrows = space_may_borrow(cleaner, partition) && space_takeable(cleaner, NULL) == 0;
+    if (space_takeable(cleaner, partition) == 0)
+        return borrows && compaction_demand_borrowed(cleaner) ? ERROR_FULL
+                                                              : space_refuse(cleaner, partition);
+    if (segment_next_free(cleaner->partitions) == SEGMENT_NONE)
+        return ERROR_FULL;
+    return partition_add_segment(cleaner->partitions, partition, borrows);
+}
+
+void partition_roll(struct cleaner *cleaner, struct partition *partition)
+{
+    if (segment_next_free(cleaner->partitions) == SEGMENT_NONE)
+        return;
+    if (partition->open)
+        run_close(cleaner->partitions, partition);
+    take_segment(cleaner, partition); // without memory for that, the partition keeps its segment
+}
 
 // Returns UINT64_MAX if the topic gains nothing from rolling.
 static uint64_t period_ms(const struct topic *topic, uint32_t segment_size)
@@ -31,23 +51,23 @@ static uint64_t period_ms(const struct topic *topic, uint32_t segment_size)
     return period > 0 ? period : 1;
 }
 
-static bool may_roll(const struct spool *spool, const struct partition *partition)
+static bool may_roll(const struct cleaner *cleaner, const struct partition *partition)
 {
-    const struct directory *directory = &spool->directory;
+    const struct directory *directory = cleaner->directory;
     uint32_t count = partition->segment_count;
-    if (!journal_fits(spool, sizeof(struct entry_segment)) || space_takeable(spool, NULL) == 0 ||
-        compaction_blocks(spool, partition))
+    if (!journal_fits(cleaner->journal, sizeof(struct entry_segment)) ||
+        space_takeable(cleaner, NULL) == 0 || compaction_blocks(cleaner, partition))
         return false;
     // max.compaction.lag.ms gets one segment at a time, because compaction returns it.
-    if (topic_limits_lag(partition->topic) && !compaction_has_dirty_segment(spool, partition))
+    if (topic_limits_lag(partition->topic) && !compaction_has_dirty_segment(cleaner, partition))
         return true;
     return count < SPARSE_SEGMENTS_MAX + 2 * partition->size / directory->segment_size &&
-           space_allows_early_roll(spool);
+           space_allows_early_roll(cleaner);
 }
 
-void roll_if_due(struct spool *spool, struct partition *partition, uint64_t time_ms)
+void roll_if_due(struct cleaner *cleaner, struct partition *partition, uint64_t time_ms)
 {
-    const struct directory *directory = &spool->directory;
+    const struct directory *directory = cleaner->directory;
     if (partition->segment_count == 0)
         return;
     const struct segment *newest = directory_newest(directory, partition);
@@ -55,6 +75,6 @@ void roll_if_due(struct spool *spool, struct partition *partition, uint64_t time
         uint64_t period = period_ms(partition->topic, directory->segment_size);
         partition->is_roll_due |= time_ms / period > newest->newest_ms / period;
     }
-    if (partition->is_roll_due && may_roll(spool, partition))
-        partition_roll(spool, partition);
+    if (partition->is_roll_due && may_roll(cleaner, partition))
+        partition_roll(cleaner, partition);
 }

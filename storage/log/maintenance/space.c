@@ -13,8 +13,7 @@
 // ahead, because a freed segment is reusable only after two flushes.
 #include "base/log.h"
 #include "base/os/clock.h"
-#include "storage/log/isolation.h"
-#include "storage/log/spool_priv.h"
+#include "storage/log/maintenance/cleaner.h"
 
 #define COMPACTION_SEGMENTS  1u
 #define OFFSETS_SEGMENTS_MIN 3u  // a compacted one, a full one, and the one that is appended to
@@ -31,13 +30,8 @@
 // that applications which create many mostly empty partitions can be tried on it.
 #define PARTITION_LIMIT_MIN 64u
 
-static const struct span offsets_name = {(const uint8_t *)SPOOL_OFFSETS_TOPIC,
-                                         sizeof(SPOOL_OFFSETS_TOPIC) - 1};
-
-struct partition *offsets_partition(const struct spool *spool)
-{
-    return spool_partition(spool, offsets_name, 0);
-}
+static const struct span offsets_name = {(const uint8_t *)STORE_OFFSETS_TOPIC,
+                                         sizeof(STORE_OFFSETS_TOPIC) - 1};
 
 static uint32_t minus(uint32_t from, uint32_t amount)
 {
@@ -50,20 +44,20 @@ static uint32_t offsets_quota(const struct directory *directory)
     return MAX(share, OFFSETS_SEGMENTS_MIN);
 }
 
-uint32_t space_free(const struct spool *spool)
+uint32_t space_free(const struct cleaner *cleaner)
 {
-    const struct compaction *compaction = &spool->compaction;
+    const struct compaction *compaction = &cleaner->compaction;
     bool borrowed = compaction->partition && compaction->merge.segment != SEGMENT_NONE;
-    return spool->directory.free_count + borrowed;
+    return cleaner->directory->free_count + borrowed;
 }
 
 // Returns how many segments the offsets topic needs to take `more_bytes` and the reserved bytes,
 // and to be compacted for ever after. It assumes that no record is obsolete.
-static uint32_t offsets_need(const struct spool *spool, const struct partition *offsets,
+static uint32_t offsets_need(const struct cleaner *cleaner, const struct partition *offsets,
                              uint64_t more_bytes)
 {
-    const struct directory *directory = &spool->directory;
-    uint64_t bytes = spool->reserved_bytes + more_bytes;
+    const struct directory *directory = cleaner->directory;
+    uint64_t bytes = cleaner->reserved_bytes + more_bytes;
     if (bytes + (offsets ? offsets->size : 0) <= segment_room(directory))
         return OFFSETS_SEGMENTS_MIN;
     return (offsets ? offsets->segment_count : 0) + OFFSETS_SPARES +
@@ -72,9 +66,9 @@ static uint32_t offsets_need(const struct spool *spool, const struct partition *
 }
 
 // Returns the number of free segments that the offsets topic may take.
-static uint32_t offsets_available(const struct spool *spool)
+static uint32_t offsets_available(const struct cleaner *cleaner)
 {
-    return minus(space_free(spool), COMPACTION_SEGMENTS + spool->directory.spare_count);
+    return minus(space_free(cleaner), COMPACTION_SEGMENTS + cleaner->directory->spare_count);
 }
 
 // The newest segment is never compacted, so a compacted partition needs a second one.
@@ -90,9 +84,9 @@ static uint32_t segments_for_partitions(const struct directory *directory)
 }
 
 // Returns the number of segments that the partitions of ordinary topics need.
-static uint32_t segments_promised(const struct spool *spool)
+static uint32_t segments_promised(const struct cleaner *cleaner)
 {
-    const struct directory *directory = &spool->directory;
+    const struct directory *directory = cleaner->directory;
     const struct topic *offsets = directory_find(directory, offsets_name);
     uint64_t all = directory->partition_count + directory->compacted_count;
     if (offsets)
@@ -106,196 +100,213 @@ static uint32_t tombstone_reserve(const struct directory *directory,
     return MIN(minus(directory->compacted_count, offsets != NULL), TOMBSTONE_SEGMENTS);
 }
 
-bool space_may_borrow(const struct spool *spool, const struct partition *partition)
+bool space_may_borrow(const struct cleaner *cleaner, const struct partition *partition)
 {
     return partition->topic->options.compacted && partition->segment_count > 0 &&
-           partition != offsets_partition(spool);
+           partition != offsets_partition(cleaner->partitions);
 }
 
 // Returns the number of free segments that a partition must leave. Up to half of the offsets
 // topic's quota also serves as the reserve for tombstones.
-static uint32_t reserved_from(const struct spool *spool, const struct partition *partition)
+static uint32_t reserved_from(const struct cleaner *cleaner, const struct partition *partition)
 {
-    const struct directory *directory = &spool->directory;
-    const struct partition *offsets = offsets_partition(spool);
+    const struct directory *directory = cleaner->directory;
+    const struct partition *offsets = offsets_partition(cleaner->partitions);
     uint32_t always = COMPACTION_SEGMENTS + directory->spare_count;
     if (offsets && partition == offsets)
         return always;
-    uint32_t quota = offsets_quota(directory), need = offsets_need(spool, offsets, 0);
+    uint32_t quota = offsets_quota(directory), need = offsets_need(cleaner, offsets, 0);
     uint32_t count = offsets ? offsets->segment_count : 0;
     uint32_t kept = minus(MAX(need, quota / 2), count);
-    if (partition && space_may_borrow(spool, partition))
+    if (partition && space_may_borrow(cleaner, partition))
         return always + kept;
     return always + MAX(kept + tombstone_reserve(directory, offsets), minus(quota, count));
 }
 
-static uint32_t share_of(const struct spool *spool, const struct partition *partition,
+static uint32_t share_of(const struct cleaner *cleaner, const struct partition *partition,
                          uint32_t count)
 {
-    return minus(count, reserved_from(spool, partition)) + (partition ? partition->spare_count : 0);
+    return minus(count, reserved_from(cleaner, partition)) +
+           (partition ? partition->spare_count : 0);
 }
 
-uint32_t space_available(const struct spool *spool, const struct partition *partition)
+uint32_t space_available(const struct cleaner *cleaner, const struct partition *partition)
 {
-    return share_of(spool, partition, space_free(spool) + spool->directory.droppable_count);
+    return share_of(cleaner, partition, space_free(cleaner) + cleaner->directory->droppable_count);
 }
 
-uint32_t space_takeable(const struct spool *spool, const struct partition *partition)
+uint32_t space_takeable(const struct cleaner *cleaner, const struct partition *partition)
 {
-    return share_of(spool, partition, space_free(spool));
+    return share_of(cleaner, partition, space_free(cleaner));
 }
 
-bool space_demand(struct spool *spool)
+bool space_demand(struct cleaner *cleaner)
 {
-    spool->free_wanted = spool->directory.droppable_count > 0 ? space_free(spool) + 1 : 0;
-    return spool->free_wanted > 0;
+    cleaner->free_wanted = cleaner->directory->droppable_count > 0 ? space_free(cleaner) + 1 : 0;
+    return cleaner->free_wanted > 0;
 }
 
-bool spool_awaits_retention(const struct spool *spool)
+enum error space_refuse(struct cleaner *cleaner, const struct partition *partition)
 {
-    const struct directory *directory = &spool->directory;
-    if (directory->droppable_count == 0 || spool->failed)
+    static struct log_limit limit = LOG_LIMIT(1, 60ull * NANOSECONDS_PER_SECOND);
+    if (space_demand(cleaner) || compaction_demand(cleaner, partition))
+        return ERROR_FULL;
+    cleaner->journal->figures.refused++;
+    log_limited(&limit, LOG_ERROR, "the log is full: records are refused",
+                LOG_STRING("remedy", "lower retention.ms or retention.bytes, delete topics or "
+                                     "records, run weirctl topic alter NAME --when-full "
+                                     "drop-oldest, or increase log.size and restart"));
+    return ERROR_NO_SPACE;
+}
+
+bool cleaner_awaits_retention(const struct cleaner *cleaner)
+{
+    const struct directory *directory = cleaner->directory;
+    if (directory->droppable_count == 0 || cleaner->journal->failed)
         return false;
     uint64_t ahead = MIN(directory->usable_count / SHORT_SHARE,
-                         spool->layout.journal_size / directory->segment_size);
-    return space_takeable(spool, NULL) <= ahead || space_free(spool) < spool->free_wanted;
+                         cleaner->journal->layout.journal_size / directory->segment_size);
+    return space_takeable(cleaner, NULL) <= ahead || space_free(cleaner) < cleaner->free_wanted;
 }
 
-bool space_is_for_tombstones(const struct spool *spool, const struct partition *partition,
+bool space_is_for_tombstones(const struct cleaner *cleaner, const struct partition *partition,
                              uint32_t size)
 {
-    if (!space_may_borrow(spool, partition))
+    if (!space_may_borrow(cleaner, partition))
         return false;
-    const struct directory *directory = &spool->directory;
+    const struct directory *directory = cleaner->directory;
     bool is_at_end =
         size + segment_room(directory) / TOMBSTONE_SHARE > directory_tail(directory, partition);
     return (is_at_end || directory_newest(directory, partition)->borrowed) &&
-           space_free(spool) + partition->spare_count < reserved_from(spool, NULL) + is_at_end;
+           space_free(cleaner) + partition->spare_count < reserved_from(cleaner, NULL) + is_at_end;
 }
 
-bool space_fits_batch(const struct spool *spool, const struct partition *partition, uint32_t size)
+bool space_fits_batch(const struct cleaner *cleaner, const struct partition *partition,
+                      uint32_t size)
 {
-    const struct directory *directory = &spool->directory;
+    const struct directory *directory = cleaner->directory;
     uint32_t tail = directory_tail(directory, partition);
     uint32_t whole = (uint32_t)round_up_u64(size, DEVICE_BLOCK), taken = whole > tail;
     uint32_t needed = taken + directory_segments_for(
                                   directory, (uint64_t)partition->marker_count * MARKER_RESERVE,
                                   (taken ? segment_room(directory) : tail) - whole);
-    return needed == 0 || needed <= space_takeable(spool, partition);
+    return needed == 0 || needed <= space_takeable(cleaner, partition);
 }
 
-bool isolation_reserve_marker(struct spool *spool, struct partition *partition)
+bool isolation_reserve_marker(struct cleaner *cleaner, struct partition *partition)
 {
-    if (!space_fits_batch(spool, partition, MARKER_RESERVE))
+    if (!space_fits_batch(cleaner, partition, MARKER_RESERVE))
         return false;
-    directory_set_markers(&spool->directory, partition, partition->marker_count + 1);
+    directory_set_markers(cleaner->directory, partition, partition->marker_count + 1);
     return true;
 }
 
 // The offsets topic's need may have grown since the reservation, so only its quota has priority.
-bool isolation_restore_marker(struct spool *spool, struct partition *partition)
+bool isolation_restore_marker(struct cleaner *cleaner, struct partition *partition)
 {
-    const struct partition *offsets = offsets_partition(spool);
-    struct directory *directory = &spool->directory;
+    const struct partition *offsets = offsets_partition(cleaner->partitions);
+    struct directory *directory = cleaner->directory;
     uint32_t before = partition->spare_count;
     uint32_t available =
-        minus(offsets_available(spool),
+        minus(offsets_available(cleaner),
               minus(offsets_quota(directory), offsets ? offsets->segment_count : 0));
     directory_set_markers(directory, partition, partition->marker_count + 1);
     if (partition->spare_count - before <= available)
         return true;
-    isolation_release_marker(spool, partition);
+    isolation_release_marker(cleaner, partition);
     return false;
 }
 
-void isolation_release_marker(struct spool *spool, struct partition *partition)
+void isolation_release_marker(struct cleaner *cleaner, struct partition *partition)
 {
     CHECK(partition->marker_count > 0);
-    directory_set_markers(&spool->directory, partition, partition->marker_count - 1);
+    directory_set_markers(cleaner->directory, partition, partition->marker_count - 1);
 }
 
-bool isolation_reserve_records(struct spool *spool, uint64_t bytes)
+bool isolation_reserve_records(struct cleaner *cleaner, uint64_t bytes)
 {
-    const struct directory *directory = &spool->directory;
-    struct partition *offsets = offsets_partition(spool);
+    const struct directory *directory = cleaner->directory;
+    struct partition *offsets = offsets_partition(cleaner->partitions);
     uint32_t room = segment_room(directory), count = offsets ? offsets->segment_count : 0;
-    if (offsets_need(spool, offsets, bytes + room / GROUPS_SHARE) <=
-        count + offsets_available(spool)) {
-        spool->reserved_bytes += bytes;
+    if (offsets_need(cleaner, offsets, bytes + room / GROUPS_SHARE) <=
+        count + offsets_available(cleaner)) {
+        cleaner->reserved_bytes += bytes;
         return true;
     }
-    space_demand(spool);
+    space_demand(cleaner);
     // Compaction finds the obsolete records only in closed segments.
-    if (count > 0 && offsets_available(spool) > 0 && !compaction_is_pending(spool, offsets) &&
+    if (count > 0 && offsets_available(cleaner) > 0 && !compaction_is_pending(cleaner, offsets) &&
         room - directory_tail(directory, offsets) >= room / EARLY_ROLL_SHARE &&
-        journal_fits(spool, sizeof(struct entry_segment)))
-        partition_roll(spool, offsets);
+        journal_fits(cleaner->journal, sizeof(struct entry_segment)))
+        partition_roll(cleaner, offsets);
     return false;
 }
 
-void isolation_release_records(struct spool *spool, uint64_t bytes)
+void isolation_release_records(struct cleaner *cleaner, uint64_t bytes)
 {
-    CHECK(spool->reserved_bytes >= bytes);
-    spool->reserved_bytes -= bytes;
+    CHECK(cleaner->reserved_bytes >= bytes);
+    cleaner->reserved_bytes -= bytes;
 }
 
-struct spool_space spool_space(const struct spool *spool)
+struct store_space space_usage(const struct cleaner *cleaner)
 {
-    const struct directory *directory = &spool->directory;
+    const struct directory *directory = cleaner->directory;
     uint64_t size = directory->segment_size;
     uint32_t count = minus(directory->usable_count, COMPACTION_SEGMENTS + offsets_quota(directory));
-    return (struct spool_space){
+    return (struct store_space){
         .bytes = count * size,
-        .used_bytes = (count - space_available(spool, NULL)) * size,
-        .commit = spool->device->commit,
+        .used_bytes = (count - space_available(cleaner, NULL)) * size,
+        .commit = cleaner->journal->device->commit,
     };
 }
 
-bool space_is_short(const struct spool *spool)
+bool space_is_short(const struct cleaner *cleaner)
 {
-    return space_available(spool, NULL) <= spool->directory.usable_count / SHORT_SHARE;
+    return space_available(cleaner, NULL) <= cleaner->directory->usable_count / SHORT_SHARE;
 }
 
-bool space_allows_early_roll(const struct spool *spool)
+bool space_allows_early_roll(const struct cleaner *cleaner)
 {
-    const struct directory *directory = &spool->directory;
+    const struct directory *directory = cleaner->directory;
     uint32_t without_segment = directory->partition_count - directory->populated_count;
-    return space_available(spool, NULL) > without_segment + directory->usable_count / 4;
+    return space_available(cleaner, NULL) > without_segment + directory->usable_count / 4;
 }
 
-struct spool_limits spool_limits(const struct spool *spool)
+struct store_limits space_limits(const struct cleaner *cleaner)
 {
-    const struct directory *directory = &spool->directory;
+    const struct directory *directory = cleaner->directory;
     uint32_t batch = segment_room(directory), limit = segments_for_partitions(directory);
     if (limit < PARTITION_LIMIT_MIN)
         limit = PARTITION_LIMIT_MIN;
     if (limit >= directory->partition_max)
         limit = directory->partition_max - 1; // one is for the offsets topic
-    return (struct spool_limits){
-        .batch_size_max = batch < largest_region(spool) ? batch : (uint32_t)largest_region(spool),
+    return (struct store_limits){
+        .batch_size_max = batch < largest_region(cleaner->partitions)
+                              ? batch
+                              : (uint32_t)largest_region(cleaner->partitions),
         .segment_size = directory->segment_size,
         .partitions_max = limit,
-        .partitions_free = minus(limit, segments_promised(spool)),
+        .partitions_free = minus(limit, segments_promised(cleaner)),
     };
 }
 
 // Returns by how much the partitions' need for segments grows if `topic` gets these options.
-static uint64_t segments_added(const struct topic *topic, const struct spool_topic *options)
+static uint64_t segments_added(const struct topic *topic, const struct store_topic *options)
 {
     uint64_t before = topic ? segments_needed(topic->options.compacted, topic->partition_count) : 0;
     uint64_t after = segments_needed(options->compacted, options->partitions);
     return after > before ? after - before : 0;
 }
 
-static enum error check_partitions(const struct spool *spool, const struct topic *topic,
-                                   const struct spool_topic *options, char *why)
+static enum error check_partitions(const struct cleaner *cleaner, const struct topic *topic,
+                                   const struct store_topic *options, char *why)
 {
-    const struct directory *directory = &spool->directory;
-    struct spool_limits limits = spool_limits(spool);
+    const struct directory *directory = cleaner->directory;
+    struct store_limits limits = space_limits(cleaner);
     uint32_t more = minus(options->partitions, topic ? topic->partition_count : 0);
-    uint32_t at_once =
-        (uint32_t)((spool->journal.groups[0].room - sizeof(struct frame) - TOPIC_ENTRIES_SIZE_MAX) /
-                   sizeof(struct entry_partition));
+    uint32_t at_once = (uint32_t)((cleaner->journal->groups[0].room - sizeof(struct frame) -
+                                   TOPIC_ENTRIES_SIZE_MAX) /
+                                  sizeof(struct entry_partition));
     if (more > directory->partition_max - directory->partition_count ||
         (!span_equal(options->name, offsets_name) &&
          segments_added(topic, options) > limits.partitions_free))
@@ -310,31 +321,32 @@ static enum error check_partitions(const struct spool *spool, const struct topic
     return ERROR_NONE;
 }
 
-enum error spool_check_topic(const struct spool *spool, const struct spool_topic *options,
+enum error space_check_topic(const struct cleaner *cleaner, const struct store_topic *options,
                              char *why)
 {
-    const struct directory *directory = &spool->directory;
+    const struct directory *directory = cleaner->directory;
     const struct topic *topic = directory_find(directory, options->name);
-    if (options->settings.size > SPOOL_SETTINGS_MAX)
+    if (options->settings.size > STORE_SETTINGS_MAX)
         return error_explain(why, ERRBUF_SIZE, ERROR_INVALID,
-                             "topic settings are longer than %u bytes", SPOOL_SETTINGS_MAX);
-    enum error error = check_partitions(spool, topic, options, why);
+                             "topic settings are longer than %u bytes", STORE_SETTINGS_MAX);
+    enum error error = check_partitions(cleaner, topic, options, why);
     if (error)
         return error;
     uint64_t before = topic ? topic_described_size(topic) : 0, after = topic_entries_size(options);
     uint64_t kept = span_equal(options->name, offsets_name) ? 0 : TOPIC_ENTRIES_SIZE_MAX;
-    if (after > before &&
-        directory->topic_bytes + after - before + kept > layout_topic_bytes(&spool->layout))
+    if (after > before && directory->topic_bytes + after - before + kept >
+                              layout_topic_bytes(&cleaner->journal->layout))
         return error_explain(why, ERRBUF_SIZE, ERROR_NO_SPACE,
                              "no space left for topic names and settings; delete topics or "
                              "increase log.size");
     return ERROR_NONE;
 }
 
-void space_warn_if_overcommitted(const struct spool *spool)
+void space_warn_if_overcommitted(const struct cleaner *cleaner)
 {
     static struct log_limit limit = LOG_LIMIT(1, 60ull * NANOSECONDS_PER_SECOND);
-    uint32_t needed = segments_promised(spool), usable = segments_for_partitions(&spool->directory);
+    uint32_t needed = segments_promised(cleaner),
+             usable = segments_for_partitions(cleaner->directory);
     if (needed > usable)
         log_limited(&limit, LOG_WARNING,
                     "log: more partitions than segments: not all of them can hold records",

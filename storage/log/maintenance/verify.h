@@ -2,11 +2,11 @@
 // now. It goes on for as long as somebody asks how it goes.
 #pragma once
 
-#include "storage/log/scan.h"
-#include "storage/log/spool.h"
+#include "storage/log/maintenance/api.h"
+#include "storage/log/maintenance/scrub.h"
 
 struct verify {
-    struct spool_verification result;
+    struct store_verification result;
     uint8_t topic[16];  // its id
     uint64_t until_ms;  // when nobody has asked for too long
     uint32_t partition; // among the topic's

@@ -1,4 +1,4 @@
-#include "storage/log/aborted.h"
+#include "storage/log/partitions/aborted.h"
 
 #include <search.h>
 #include <stdlib.h>

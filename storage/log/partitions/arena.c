@@ -1,4 +1,4 @@
-#include "storage/log/arena.h"
+#include "storage/log/partitions/arena.h"
 
 #include "base/os/pages.h"
 

@@ -15,8 +15,8 @@
 struct cached_read;
 struct group;
 struct partition;
-struct spool;
-struct spool_slot;
+struct partitions;
+struct store_slot;
 
 // A run of a partition's records in memory, and where it lies on the disk, or will.
 struct extent {
@@ -36,9 +36,9 @@ struct extent {
     uint64_t journaled;         // where the journal has its first record
     uint32_t chain;             // of what is before it in its segment
     uint64_t flush;             // the flush that settles it; 0: it is not written yet
-    struct spool_slot *slot;    // of an open run: the batch that is expected to follow, or NULL
+    struct store_slot *slot;    // of an open run: the batch that is expected to follow, or NULL
     struct device_operation writing;
-    struct spool *spool;
+    struct partitions *partitions;
     struct group *group; // that says where it lies, while it is written there
 };
 

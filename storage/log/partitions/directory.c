@@ -1,4 +1,4 @@
-#include "storage/log/directory.h"
+#include "storage/log/partitions/directory.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -6,7 +6,6 @@
 #include "base/check.h"
 #include "base/hash/crc32c.h"
 #include "base/os/pages.h"
-#include "storage/log/spool_priv.h"
 
 #define SEGMENTS_ROOM_FIRST 4u
 
@@ -165,7 +164,7 @@ static enum error apply_topic(struct directory *directory, const struct entry_to
 {
     uint32_t name_size = entry->entry.size - (uint32_t)sizeof(*entry);
     if (entry->topic >= directory->topic_max || name_size == 0 || name_size > FORMAT_NAME_SIZE ||
-        entry->durability >= SPOOL_DURABILITIES)
+        entry->durability >= STORE_DURABILITIES)
         return ERROR_INVALID;
     struct topic *topic = &directory->topics[entry->topic];
     struct span name = span_of(entry + 1, name_size);
@@ -195,7 +194,7 @@ static enum error apply_settings(struct directory *directory, const struct entry
 {
     struct topic *topic = topic_of(directory, entry->topic);
     uint32_t opaque_size = entry->entry.size - (uint32_t)sizeof(*entry);
-    if (!topic || opaque_size > SPOOL_SETTINGS_MAX)
+    if (!topic || opaque_size > STORE_SETTINGS_MAX)
         return ERROR_INVALID;
     directory->topic_bytes -= topic_described_size(topic);
     topic->settings = *entry;

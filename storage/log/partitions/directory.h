@@ -8,8 +8,10 @@
 
 #include "base/bytes/span.h"
 #include "base/error.h"
-#include "storage/log/format.h"
-#include "storage/log/spool.h"
+#include "base/hash/random.h"
+#include "storage/log/format/format.h"
+#include "storage/log/partitions/api.h"
+#include "storage/log/partitions/producers.h"
 
 struct topic {
     uint32_t name_size;              // bytes; 0: this number is free
@@ -18,7 +20,7 @@ struct topic {
     struct entry_topic options;
     struct entry_settings settings; // all zero if the topic has none
     uint32_t opaque_size;           // bytes
-    uint8_t opaque[SPOOL_SETTINGS_MAX];
+    uint8_t opaque[STORE_SETTINGS_MAX];
     uint32_t *partitions; // their numbers, by index; owned
     uint32_t partition_count;
 };
@@ -72,7 +74,7 @@ struct partition {
     uint64_t horizon_ms;
     uint64_t due_ms;        // of compact.c: when the next tombstone expires
     uint64_t retry_ms;      // of compact.c: no pass starts before this time
-    uint64_t held_end;      // of spool_hold(): 1 + the first offset that must stay; 0: no hold
+    uint64_t held_end;      // of partition_hold(): 1 + the first offset that must stay; 0: no hold
     uint64_t purged_offset; // of compact.c: no aborted batch is left before it
     uint64_t *open_offsets; // where open transactions begin, in ascending order; owned
     uint32_t open_count;
@@ -85,7 +87,7 @@ struct partition {
     bool is_roll_due;         // the newest segment's period has ended
     uint64_t expiry_offset, expiry_ms; // no record before this offset is newer than this time
     struct extent *oldest, *newest;
-    struct spool_watch *watches;
+    struct store_watch *watches;
     bool open;                   // the newest takes more
     struct index *segment_index; // of the newest; NULL: not in memory
 };
@@ -182,7 +184,7 @@ static inline uint32_t partition_number(const struct directory *directory,
     return (uint32_t)(partition - directory->partitions);
 }
 
-// Returns true if spool_hold() or an open transaction protects a record before `offset`.
+// Returns true if partition_hold() or an open transaction protects a record before `offset`.
 static inline bool partition_is_held_before(const struct partition *partition, uint64_t offset)
 {
     return (partition->held_end > 0 && offset >= partition->held_end) ||
@@ -205,4 +207,27 @@ static inline struct segment *directory_newest(const struct directory *directory
                                                const struct partition *partition)
 {
     return &directory->segments[partition_segment(partition, partition->segment_count - 1)];
+}
+
+// What batches may take of a segment.
+static inline uint32_t segment_room(const struct directory *directory)
+{
+    return directory->segment_size - DEVICE_BLOCK;
+}
+
+#define AHEAD_MS_MAX (3600ull * 1000) // as Kafka's message.timestamp.after.max.ms
+
+// The latest time of records that came by `now_ms`: dated further ahead, they would be kept for as
+// long as that. Such are as old as they are here, and their segment is unsure of its times.
+static inline uint64_t limit_time(uint64_t newest_ms, uint64_t now_ms)
+{
+    return newest_ms > now_ms + AHEAD_MS_MAX ? now_ms : newest_ms;
+}
+
+// Of a new use of a segment.
+static inline uint32_t segment_mark(void)
+{
+    uint32_t mark;
+    random_os_bytes(&mark, sizeof(mark));
+    return mark | 1;
 }

@@ -1,10 +1,10 @@
-#include "storage/log/index.h"
+#include "storage/log/partitions/index.h"
 
 #include <string.h>
 
 #include "base/hash/crc32c.h"
 #include "base/os/pages.h"
-#include "storage/log/spool_priv.h"
+#include "storage/log/partitions/partitions.h"
 
 #define INDEX_MAGIC    0x58444e49u // "INDX"
 #define INDEXES_MIN    64u
@@ -111,39 +111,40 @@ bool index_holds(const struct index *index, uint32_t segment, uint32_t mark)
 
 static struct extent *extent_of(struct device_operation *operation)
 {
-    return (struct extent *)((uint8_t *)operation - offsetof(struct extent, writing));
+    return CONTAINER_OF(operation, struct extent, writing);
 }
 
 static void saved(struct device_operation *operation, enum error error)
 {
     struct extent *extent = extent_of(operation);
-    struct spool *spool = extent->spool;
-    struct segment *segment = &spool->directory.segments[extent->segment];
+    struct partitions *partitions = extent->partitions;
+    struct segment *segment = &partitions->directory.segments[extent->segment];
     segment->busy--;
     segment->saving = false;
     extent_release(extent);
     if (error)
-        return spool_fail(spool, error);
-    waiters_call(&spool->wanting_room, ERROR_NONE);
+        return journal_fail(partitions->journal, error);
+    journal_wake(partitions->journal);
 }
 
 static void write_block(struct extent *extent)
 {
-    struct spool *spool = extent->spool;
-    uint8_t *memory = extent_memory(&spool->arena, extent);
+    struct partitions *partitions = extent->partitions;
+    uint8_t *memory = extent_memory(&partitions->arena, extent);
     index_seal((struct index *)memory);
     memset(memory + sizeof(struct index), 0, DEVICE_BLOCK - sizeof(struct index));
-    struct device_write write = {.offset = segment_index_offset(&spool->layout, extent->segment),
+    struct device_write write = {.offset =
+                                     segment_index_offset(partitions->layout, extent->segment),
                                  .memory = memory,
                                  .size = DEVICE_BLOCK};
     extent->writing.done = saved;
-    device_write(spool->device, &write, false, &extent->writing);
+    device_write(partitions->device, &write, false, &extent->writing);
 }
 
 static void older_read(struct device_operation *operation, enum error error)
 {
     struct extent *extent = extent_of(operation);
-    uint8_t *memory = extent_memory(&extent->spool->arena, extent);
+    uint8_t *memory = extent_memory(&extent->partitions->arena, extent);
     struct index *index = (struct index *)memory;
     const struct index *older = (const struct index *)(memory + DEVICE_BLOCK);
     if (!error && index_holds(older, index->segment, index->mark))
@@ -151,32 +152,33 @@ static void older_read(struct device_operation *operation, enum error error)
     write_block(extent);
 }
 
-void index_write(struct spool *spool, const struct index *index)
+void index_write(struct partitions *partitions, const struct index *index)
 {
-    struct segment *segment = &spool->directory.segments[index->segment];
+    struct segment *segment = &partitions->directory.segments[index->segment];
     bool partial = index->count > 0 && (index->entries[0].at > 0 || index->next < segment->used);
-    if (index->count == 0 || segment->mark != index->mark || segment->saving || spool->failed)
+    if (index->count == 0 || segment->mark != index->mark || segment->saving ||
+        partitions->journal->failed)
         return;
-    struct extent *extent = extents_take(&spool->arena, 2 * DEVICE_BLOCK);
+    struct extent *extent = extents_take(&partitions->arena, 2 * DEVICE_BLOCK);
     if (!extent)
         return;
-    uint8_t *memory = extent_memory(&spool->arena, extent);
+    uint8_t *memory = extent_memory(&partitions->arena, extent);
     memcpy(memory, index, sizeof(*index));
-    extent->spool = spool;
+    extent->partitions = partitions;
     extent->segment = index->segment;
     segment->saving = true;
     segment->busy++;
     if (!partial)
         return write_block(extent);
     extent->writing.done = older_read;
-    device_read(spool->device, segment_index_offset(&spool->layout, index->segment),
+    device_read(partitions->device, segment_index_offset(partitions->layout, index->segment),
                 memory + DEVICE_BLOCK, DEVICE_BLOCK, &extent->writing);
 }
 
-void index_learn_from(struct spool *spool, uint32_t number, uint32_t until)
+void index_learn_from(struct partitions *partitions, uint32_t number, uint32_t until)
 {
-    struct learning *learning = &spool->indexes.learning;
-    const struct segment *segment = &spool->directory.segments[number];
+    struct learning *learning = &partitions->indexes.learning;
+    const struct segment *segment = &partitions->directory.segments[number];
     if (learning->index.segment != number || learning->index.mark != segment->mark) {
         index_init(&learning->index, number, segment->mark);
         learning->seen = (struct segment){.first_offset = segment->first_offset};
@@ -184,17 +186,17 @@ void index_learn_from(struct spool *spool, uint32_t number, uint32_t until)
     learning->until = until;
 }
 
-bool index_learns(const struct spool *spool, uint32_t number, uint32_t at)
+bool index_learns(const struct partitions *partitions, uint32_t number, uint32_t at)
 {
-    const struct learning *learning = &spool->indexes.learning;
+    const struct learning *learning = &partitions->indexes.learning;
     return learning->index.segment == number && learning->index.mark != 0 &&
-           learning->index.mark == spool->directory.segments[number].mark &&
+           learning->index.mark == partitions->directory.segments[number].mark &&
            learning->seen.used >= at && learning->seen.used < learning->until;
 }
 
-void index_learn(struct spool *spool, uint32_t at, const struct batch *batch)
+void index_learn(struct partitions *partitions, uint32_t at, const struct batch *batch)
 {
-    struct learning *learning = &spool->indexes.learning;
+    struct learning *learning = &partitions->indexes.learning;
     if (at < learning->seen.used)
         return;
     index_add(&learning->index, &learning->seen, at, (uint64_t)batch->base_offset);
@@ -203,25 +205,25 @@ void index_learn(struct spool *spool, uint32_t at, const struct batch *batch)
         learning->seen.newest_ms = (uint64_t)newest_ms;
 }
 
-void index_learned(struct spool *spool, uint32_t at)
+void index_learned(struct partitions *partitions, uint32_t at)
 {
-    struct learning *learning = &spool->indexes.learning;
+    struct learning *learning = &partitions->indexes.learning;
     if (at > learning->seen.used)
         learning->seen.used = at;
     if (learning->seen.used >= learning->until)
-        index_write(spool, &learning->index);
+        index_write(partitions, &learning->index);
 }
 
-void index_save(struct spool *spool, struct partition *partition)
+void index_save(struct partitions *partitions, struct partition *partition)
 {
     if (partition->segment_index)
-        index_write(spool, partition->segment_index);
-    index_forget(spool, partition);
+        index_write(partitions, partition->segment_index);
+    index_forget(partitions, partition);
 }
 
-void index_forget(struct spool *spool, struct partition *partition)
+void index_forget(struct partitions *partitions, struct partition *partition)
 {
-    struct indexes *indexes = &spool->indexes;
+    struct indexes *indexes = &partitions->indexes;
     struct index *index = partition->segment_index;
     if (!index)
         return;
@@ -241,12 +243,12 @@ static struct index *take(struct indexes *indexes)
     return index;
 }
 
-void index_note(struct spool *spool, struct partition *partition, uint32_t number, uint32_t at,
-                uint64_t offset)
+void index_note(struct partitions *partitions, struct partition *partition, uint32_t number,
+                uint32_t at, uint64_t offset)
 {
-    const struct segment *segment = &spool->directory.segments[number];
+    const struct segment *segment = &partitions->directory.segments[number];
     if (!partition->segment_index && segment->mark != 0) {
-        partition->segment_index = take(&spool->indexes);
+        partition->segment_index = take(&partitions->indexes);
         if (partition->segment_index)
             index_init(partition->segment_index, number, segment->mark);
     }
@@ -254,9 +256,9 @@ void index_note(struct spool *spool, struct partition *partition, uint32_t numbe
         index_add(partition->segment_index, segment, at, offset);
 }
 
-void indexes_sweep(struct spool *spool, uint64_t now_ms)
+void indexes_sweep(struct partitions *partitions, uint64_t now_ms)
 {
-    struct indexes *indexes = &spool->indexes;
+    struct indexes *indexes = &partitions->indexes;
     if (indexes->swept >= indexes->taken && now_ms - indexes->swept_ms >= INDEX_IDLE_MS) {
         indexes->swept = 0;
         indexes->swept_ms = now_ms;
@@ -264,7 +266,7 @@ void indexes_sweep(struct spool *spool, uint64_t now_ms)
     for (uint32_t i = 0; i < INDEXES_A_CALL && indexes->swept < indexes->taken; i++) {
         struct index *index = &indexes->pool[indexes->swept++];
         if (index->mark != 0 && !index->used)
-            index_save(spool, spool->directory.segments[index->segment].partition);
+            index_save(partitions, partitions->directory.segments[index->segment].partition);
         else
             index->used = 0;
     }

@@ -11,8 +11,8 @@
 #include <stdint.h>
 
 #include "base/error.h"
-#include "storage/log/arena.h"
-#include "storage/log/directory.h"
+#include "storage/log/partitions/arena.h"
+#include "storage/log/partitions/directory.h"
 #include "storage/record/batch.h"
 
 #define INDEX_ENTRIES 126u

@@ -1,8 +1,8 @@
-#include "storage/log/isolation.h"
+#include "storage/log/partitions/isolation.h"
 
 #include <stdlib.h>
 
-#include "storage/log/spool_priv.h"
+#include "storage/log/partitions/partitions.h"
 
 #define CHECKS_PER_CALL 16384u // ranges
 
@@ -15,7 +15,8 @@ static uint32_t find_open(const struct partition *partition, uint64_t offset)
     return at;
 }
 
-enum error isolation_open(struct spool *spool, struct partition *partition, uint64_t first_offset)
+enum error isolation_open(struct partitions *partitions, struct partition *partition,
+                          uint64_t first_offset)
 {
     uint64_t *offsets =
         reallocarray(partition->open_offsets, partition->open_count + 1, sizeof(*offsets));
@@ -25,76 +26,65 @@ enum error isolation_open(struct spool *spool, struct partition *partition, uint
     uint32_t at = find_open(partition, first_offset);
     memmove(offsets + at + 1, offsets + at, (partition->open_count++ - at) * sizeof(*offsets));
     offsets[at] = first_offset;
-    directory_recount(&spool->directory, partition);
+    directory_recount(&partitions->directory, partition);
     return ERROR_NONE;
 }
 
-void isolation_close(struct spool *spool, struct partition *partition, uint64_t first_offset)
+void isolation_close(struct partitions *partitions, struct partition *partition,
+                     uint64_t first_offset)
 {
     uint64_t *offsets = partition->open_offsets;
     uint32_t at = find_open(partition, first_offset);
     CHECK(at < partition->open_count && offsets[at] == first_offset);
     memmove(offsets + at, offsets + at + 1, (--partition->open_count - at) * sizeof(*offsets));
-    directory_recount(&spool->directory, partition);
+    directory_recount(&partitions->directory, partition);
     if (at == 0)
-        partition_take_watches(partition, &spool->woken);
+        partition_take_watches(partition, &partitions->woken);
 }
 
-bool isolation_blocks_space(const struct spool *spool, const struct partition *partition,
-                            uint64_t first_offset)
-{
-    if (!space_is_short(spool) || partition->segment_count < 2)
-        return false;
-    uint32_t index = find_segment(spool, partition, first_offset);
-    if (partition->topic->options.compacted)
-        return index + 1 < partition->segment_count ||
-               directory_newest(&spool->directory, partition)->borrowed;
-    return index == 0 && (partition->topic->options.drops_oldest ||
-                          retention_is_due(spool, partition, spool->now_ms()));
-}
-
-const struct producer *isolation_next_producer(const struct spool *spool,
+const struct producer *isolation_next_producer(const struct partitions *partitions,
                                                const struct partition *partition,
                                                uint32_t *position)
 {
-    const struct directory *directory = &spool->directory;
+    const struct directory *directory = &partitions->directory;
     return producers_next_in(directory->producers, partition_number(directory, partition),
                              position);
 }
 
-bool isolation_has_marker(const struct spool *spool, const struct partition *partition,
+bool isolation_has_marker(const struct partitions *partitions, const struct partition *partition,
                           int64_t producer_id, uint64_t first_offset)
 {
-    const struct directory *directory = &spool->directory;
+    const struct directory *directory = &partitions->directory;
     return producers_has_marker(directory->producers, partition_number(directory, partition),
                                 producer_id, first_offset);
 }
 
-struct aborted *isolation_aborted(struct spool *spool)
+struct aborted *isolation_aborted(struct partitions *partitions)
 {
-    return &spool->aborted;
+    return &partitions->aborted;
 }
 
-static bool is_obsolete(const struct spool *spool, const struct aborted_range *range)
+static bool is_obsolete(const struct partitions *partitions, const struct aborted_range *range)
 {
     const struct partition *partition =
-        spool_partition_by_id(spool, range->topic_id, range->partition);
+        partitions_find_id(partitions, range->topic_id, range->partition);
     return !partition || range->end_offset <= partition->first_offset ||
            range->end_offset <= partition->purged_offset;
 }
 
-uint32_t isolation_find_obsolete(struct spool *spool, struct aborted_range *found, uint32_t max)
+uint32_t isolation_find_obsolete(struct partitions *partitions, struct aborted_range *found,
+                                 uint32_t max)
 {
     const struct aborted_range *range;
     uint32_t count = 0;
     for (uint32_t i = 0;
-         i < CHECKS_PER_CALL && count < max && (range = aborted_visit(&spool->aborted)); i++)
-        if (is_obsolete(spool, range))
+         i < CHECKS_PER_CALL && count < max && (range = aborted_visit(&partitions->aborted)); i++)
+        if (is_obsolete(partitions, range))
             found[count++] = *range;
     return count;
 }
 
-bool isolation_is_aborted(const struct spool *spool, const struct partition *partition,
+bool isolation_is_aborted(const struct partitions *partitions, const struct partition *partition,
                           const struct batch *batch)
 {
     if ((batch->attributes & (BATCH_TRANSACTIONAL | BATCH_CONTROL)) != BATCH_TRANSACTIONAL)
@@ -104,7 +94,7 @@ bool isolation_is_aborted(const struct spool *spool, const struct partition *par
                                   .first_offset = (uint64_t)batch->base_offset,
                                   .end_offset = (uint64_t)batch->base_offset + 1};
     memcpy(point.topic_id, partition->topic->options.id, sizeof(point.topic_id));
-    return aborted_has(&spool->aborted, &point);
+    return aborted_has(&partitions->aborted, &point);
 }
 
 // Returns the size of the batches at the start of `piece` that begin before `offset`.
@@ -116,13 +106,13 @@ static size_t size_before(struct span piece, uint64_t offset)
     return size;
 }
 
-void isolation_cut_read(struct spool_read *read)
+void isolation_cut_read(struct store_read *read)
 {
     const struct partition *partition = read->partition;
     if (read->count == 0)
         return;
     if (partition->life != read->life || read->offset < partition->first_offset)
-        return spool_read_end(read);
+        return partition_read_end(read);
     while (read->count > 0 && partition->open_count > 0) {
         struct span *last = &read->pieces[read->count - 1];
         last->size = size_before(*last, partition->open_offsets[0]);
@@ -130,4 +120,17 @@ void isolation_cut_read(struct spool_read *read)
             return;
         read_drop_last(read);
     }
+}
+
+void partition_hold(struct partitions *partitions, struct partition *partition, uint64_t offset)
+{
+    if (partition->held_end == 0 || offset < partition->held_end)
+        partition->held_end = offset + 1;
+    directory_recount(&partitions->directory, partition);
+}
+
+void partition_release_hold(struct partitions *partitions, struct partition *partition)
+{
+    partition->held_end = 0;
+    directory_recount(&partitions->directory, partition);
 }

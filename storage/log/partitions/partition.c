@@ -5,10 +5,21 @@
 
 #include "base/log.h"
 #include "base/os/clock.h"
-#include "storage/log/spool_priv.h"
+#include "storage/log/partitions/partitions.h"
 
 // What a batch adds to a group at most, besides itself.
 #define ENTRIES_OF_BATCH ((uint32_t)(sizeof(struct entry_segment) + sizeof(struct entry_batch)) + 8)
+
+enum error partitions_change(struct partitions *partitions, const struct entry *entry,
+                             const void *rest, uint32_t rest_size)
+{
+    const struct entry *staged = journal_stage(partitions->journal, entry, rest, rest_size);
+    enum error error =
+        directory_apply(&partitions->directory, staged, partitions->journal->position);
+    if (!error)
+        journal_add(partitions->journal, staged);
+    return error;
+}
 
 void partition_forget(struct extent *extent)
 {
@@ -24,8 +35,53 @@ void partition_forget(struct extent *extent)
     extent->partition = NULL;
 }
 
-static void list_newest(struct partition *partition, struct extent *extent)
+bool segment_is_reusable(const struct partitions *partitions, uint32_t number)
 {
+    const struct segment *segment = &partitions->directory.segments[number];
+    // flush.c says why a freed segment has to wait.
+    return segment->busy == 0 && segment->freed < partitions->journal->announced &&
+           segment_offset(partitions->layout, number + 1) <= partitions->device->ready;
+}
+
+uint32_t segment_next_free(const struct partitions *partitions)
+{
+    uint32_t number = partitions->directory.free_first;
+    return number != SEGMENT_NONE && segment_is_reusable(partitions, number) ? number
+                                                                             : SEGMENT_NONE;
+}
+
+enum error partition_add_segment(struct partitions *partitions, struct partition *partition,
+                                 bool borrows)
+{
+    struct entry_segment entry = {
+        .entry = {.size = sizeof(entry), .type = ENTRY_SEGMENT},
+        .segment = partitions->directory.free_first,
+        .partition = partition_number(&partitions->directory, partition),
+        .first_offset = partition->next_offset,
+        .next_offset = partition->next_offset,
+        .mark = segment_mark(),
+        .borrowed = borrows,
+    };
+    index_save(partitions, partition);
+    return partitions_change(partitions, &entry.entry, NULL, 0);
+}
+
+bool partition_fits(const struct partitions *partitions, const struct partition *partition,
+                    uint32_t size)
+{
+    return (size <= STORE_SMALL_MAX && partition->open &&
+            size <= extent_capacity(partition->newest) - partition->newest->size) ||
+           size <= directory_tail(&partitions->directory, partition);
+}
+
+// The next run or large batch goes behind the last one.
+static void list_at_end(struct partitions *partitions, struct partition *partition,
+                        struct extent *extent)
+{
+    extent->segment = partition_segment(partition, partition->segment_count - 1);
+    extent->at =
+        (uint32_t)round_up_u64(partitions->directory.segments[extent->segment].used, DEVICE_BLOCK);
+    extent->first_offset = extent->next_offset = partition->next_offset;
     extent->partition = partition;
     extent->older = partition->newest;
     if (partition->newest)
@@ -35,117 +91,33 @@ static void list_newest(struct partition *partition, struct extent *extent)
     partition->newest = extent;
 }
 
-bool segment_is_reusable(const struct spool *spool, uint32_t number)
-{
-    const struct segment *segment = &spool->directory.segments[number];
-    // flush.c says why a freed segment has to wait.
-    return segment->busy == 0 && segment->freed < spool->journal.announced &&
-           segment_offset(&spool->layout, number + 1) <= spool->device->ready;
-}
-
-uint32_t segment_next_free(const struct spool *spool)
-{
-    uint32_t number = spool->directory.free_first;
-    return number != SEGMENT_NONE && segment_is_reusable(spool, number) ? number : SEGMENT_NONE;
-}
-
-enum error spool_refuse(struct spool *spool, const struct partition *partition)
-{
-    static struct log_limit limit = LOG_LIMIT(1, 60ull * NANOSECONDS_PER_SECOND);
-    if (space_demand(spool) || compaction_demand(spool, partition))
-        return ERROR_FULL;
-    spool->figures.refused++;
-    log_limited(&limit, LOG_ERROR, "the log is full: records are refused",
-                LOG_STRING("remedy", "lower retention.ms or retention.bytes, delete topics or "
-                                     "records, run weirctl topic alter NAME --when-full "
-                                     "drop-oldest, or increase log.size and restart"));
-    return ERROR_NO_SPACE;
-}
-
-// ERROR_NO_SPACE: the log is full; ERROR_FULL: a segment may become available soon.
-static enum error take_segment(struct spool *spool, struct partition *partition)
-{
-    uint32_t number = segment_next_free(spool);
-    bool borrows = space_may_borrow(spool, partition) && space_takeable(spool, NULL) == 0;
-    if (space_takeable(spool, partition) == 0)
-        return borrows && compaction_demand_borrowed(spool) ? ERROR_FULL
-                                                            : spool_refuse(spool, partition);
-    if (number == SEGMENT_NONE)
-        return ERROR_FULL;
-    struct entry_segment entry = {
-        .entry = {.size = sizeof(entry), .type = ENTRY_SEGMENT},
-        .segment = number,
-        .partition = partition_number(&spool->directory, partition),
-        .first_offset = partition->next_offset,
-        .next_offset = partition->next_offset,
-        .mark = segment_mark(),
-        .borrowed = borrows,
-    };
-    index_save(spool, partition);
-    return journal_change(spool, &entry.entry, NULL, 0);
-}
-
-void partition_roll(struct spool *spool, struct partition *partition)
-{
-    if (segment_next_free(spool) == SEGMENT_NONE)
-        return;
-    if (partition->open)
-        run_close(spool, partition);
-    take_segment(spool, partition); // without memory for that, the partition keeps its segment
-}
-
-// Finds where the next run of at least `size` bytes goes: behind the last one, or to a new segment.
-static enum error find_place(struct spool *spool, struct partition *partition, uint32_t size,
-                             struct extent *place)
-{
-    const struct directory *directory = &spool->directory;
-    for (;;) {
-        if (partition->segment_count > 0) {
-            place->segment = partition_segment(partition, partition->segment_count - 1);
-            uint32_t used = directory->segments[place->segment].used;
-            place->at = (uint32_t)round_up_u64(used, DEVICE_BLOCK);
-            if (place->at + round_up_u64(size, DEVICE_BLOCK) <= segment_room(directory))
-                return ERROR_NONE;
-        }
-        enum error error = take_segment(spool, partition);
-        if (error)
-            return error;
-    }
-}
-
 // The run takes over the slot's memory, if that has its own.
-static enum error make_run(struct spool *spool, struct partition *partition,
-                           struct spool_slot *slot)
+static enum error make_run(struct partitions *partitions, struct partition *partition,
+                           struct store_slot *slot)
 {
-    struct extent place = {.pages = 0};
-    uint32_t size = slot->size, wanted = run_next_size(partition, size);
+    uint32_t wanted = run_next_size(partition, slot->size);
     if (slot->extent)
         slot_detach(slot);
     if (partition->open)
-        run_close(spool, partition);
-    enum error error = find_place(spool, partition, size, &place);
-    if (error)
-        return error;
-    uint32_t left = segment_room(&spool->directory) - place.at;
-    struct extent *extent =
-        slot->extent ? slot->extent : extents_take(&spool->arena, wanted < left ? wanted : left);
+        run_close(partitions, partition);
+    uint32_t left = directory_tail(&partitions->directory, partition);
+    struct extent *extent = slot->extent
+                                ? slot->extent
+                                : extents_take(&partitions->arena, wanted < left ? wanted : left);
     if (!extent) {
-        settle_all(spool);
+        settle_all(partitions);
         return ERROR_FULL;
     }
     slot->extent = NULL;
     extent_trim(extent, MIN(extent_capacity(extent), left));
-    extent->segment = place.segment;
-    extent->at = place.at;
-    extent->first_offset = extent->next_offset = partition->next_offset;
-    list_newest(partition, extent);
+    list_at_end(partitions, partition, extent);
     partition->open = true;
-    run_open(spool, extent);
+    run_open(partitions, extent);
     extent_release(extent); // settle.c has its own use of it
     return ERROR_NONE;
 }
 
-static void add_watch(struct spool_watch **watches, struct spool_watch *watch)
+static void add_watch(struct store_watch **watches, struct store_watch *watch)
 {
     watch->next = *watches;
     watch->link = watches;
@@ -154,12 +126,12 @@ static void add_watch(struct spool_watch **watches, struct spool_watch *watch)
     *watches = watch;
 }
 
-void spool_watch(struct partition *partition, struct spool_watch *watch)
+void partition_watch(struct partition *partition, struct store_watch *watch)
 {
     add_watch(&partition->watches, watch);
 }
 
-void spool_unwatch(struct spool_watch *watch)
+void partition_unwatch(struct store_watch *watch)
 {
     if (!watch->link)
         return;
@@ -169,35 +141,34 @@ void spool_unwatch(struct spool_watch *watch)
     watch->link = NULL;
 }
 
-void partition_take_watches(struct partition *partition, struct spool_watch **watches)
+void partition_take_watches(struct partition *partition, struct store_watch **watches)
 {
-    struct spool_watch *watch;
+    struct store_watch *watch;
     while ((watch = partition->watches)) {
-        spool_unwatch(watch);
+        partition_unwatch(watch);
         add_watch(watches, watch);
     }
 }
 
-void watches_call(struct spool_watch **watches)
+void watches_call(struct store_watch **watches)
 {
-    struct spool_watch *watch;
+    struct store_watch *watch;
     while ((watch = *watches)) {
-        spool_unwatch(watch);
+        partition_unwatch(watch);
         watch->called(watch);
     }
 }
 
-static void appended(struct spool_waiter *waiter, enum error error)
+static void appended(struct store_waiter *waiter, enum error error)
 {
-    struct spool_append *append =
-        (struct spool_append *)((uint8_t *)waiter - offsetof(struct spool_append, waiter));
+    struct store_append *append = CONTAINER_OF(waiter, struct store_append, waiter);
     // It has no partition where its topic was deleted meanwhile.
     struct partition *partition = append->extent ? append->extent->partition : NULL;
     if (!error && partition) {
         // Where the topic's durability was changed, a later batch may have come first.
         append->extent->durable = MAX(append->extent->durable, append->end);
         partition->visible_offset = MAX(partition->visible_offset, append->next_offset);
-        struct spool_watch *watches = NULL;
+        struct store_watch *watches = NULL;
         partition_take_watches(partition, &watches);
         watches_call(&watches);
     }
@@ -212,10 +183,10 @@ static bool is_marker(const struct batch *batch)
 }
 
 // Whether the batch is to be appended. A repeated one waits for what it repeats.
-static bool is_new(struct spool *spool, const struct partition *partition,
-                   const struct batch *batch, struct spool_append *append, enum error *error)
+static bool is_new(struct partitions *partitions, const struct partition *partition,
+                   const struct batch *batch, struct store_append *append, enum error *error)
 {
-    const struct directory *directory = &spool->directory;
+    const struct directory *directory = &partitions->directory;
     *error = ERROR_NONE;
     if (batch->producer_id < 0 || is_marker(batch))
         return true;
@@ -228,7 +199,7 @@ static bool is_new(struct spool *spool, const struct partition *partition,
         append->time_ms = -1;
         append->extent = NULL;
         append->waiter.done = appended;
-        journal_wait_for_last(spool, &append->waiter);
+        journal_wait_for_last(partitions->journal, &append->waiter);
         return false;
     case PRODUCER_GAP:
         *error = ERROR_INVALID;
@@ -244,119 +215,89 @@ static bool is_new(struct spool *spool, const struct partition *partition,
 }
 
 // Makes an unknown producer known. Returns true if `append` waits until that is durable.
-static bool store_refusal(struct spool *spool, const struct partition *partition,
-                          const struct batch *batch, struct spool_append *append)
+static bool store_refusal(struct partitions *partitions, const struct partition *partition,
+                          const struct batch *batch, struct store_append *append)
 {
-    struct directory *directory = &spool->directory;
+    struct directory *directory = &partitions->directory;
     struct entry_producer entry = {.entry = {.size = sizeof(entry), .type = ENTRY_PRODUCER}};
     if (!producers_describe_refusal(directory->producers, partition_number(directory, partition),
                                     batch->producer_id, batch->producer_epoch, batch->base_sequence,
                                     &entry.producer))
         return false;
     // The batch may have timed out on a busy journal. The next snapshot stores the entry then.
-    if (!journal_fits(spool, sizeof(entry))) {
+    if (!journal_fits(partitions->journal, sizeof(entry))) {
         producers_restore(directory->producers, &entry.producer);
         return false;
     }
-    enum error error = journal_change(spool, &entry.entry, NULL, 0);
+    enum error error = partitions_change(partitions, &entry.entry, NULL, 0);
     CHECK(!error);
     append->extent = NULL;
     append->waiter.done = appended;
-    journal_wait(spool, SPOOL_POWER_CUT, &append->waiter);
+    journal_wait(partitions->journal, STORE_POWER_CUT, &append->waiter);
     return true;
 }
 
-bool spool_note_refused(struct spool *spool, const struct partition *partition,
-                        const struct batch *batch, bool is_retriable, struct spool_append *append)
+bool partition_note_refused(struct partitions *partitions, const struct partition *partition,
+                            const struct batch *batch, bool is_retriable,
+                            struct store_append *append)
 {
-    struct directory *directory = &spool->directory;
-    if (spool->failed || batch->producer_id < 0 || batch->base_sequence < 0)
+    struct directory *directory = &partitions->directory;
+    if (partitions->journal->failed || batch->producer_id < 0 || batch->base_sequence < 0)
         return false;
-    bool waits = store_refusal(spool, partition, batch, append);
+    bool waits = store_refusal(partitions, partition, batch, append);
     producers_note_refusal(directory->producers, partition_number(directory, partition), batch,
                            is_retriable);
     return waits;
 }
 
-static enum error find_offsets(struct spool *spool, const struct partition *partition,
+static enum error find_offsets(struct partitions *partitions, const struct partition *partition,
                                const struct batch *batch)
 {
     static struct log_limit limit = LOG_LIMIT(1, 60ull * NANOSECONDS_PER_SECOND);
     if (partition->next_offset + (uint32_t)batch->last_offset_delta < FORMAT_POSITION_MAX)
         return ERROR_NONE;
-    spool->figures.refused++;
+    partitions->journal->figures.refused++;
     log_limited(&limit, LOG_ERROR, "a partition has no more offsets: records are refused",
                 LOG_STRING("remedy", "produce to a new topic"),
                 LOG_UINT("partition", partition->index));
     return ERROR_NO_SPACE;
 }
 
-// Returns the time of a batch's newest record. Records without a time are as old as they are here.
-static uint64_t newest_time(const struct partition *partition, const struct batch *batch,
-                            uint64_t now_ms)
+uint64_t newest_time(const struct partition *partition, const struct batch *batch, uint64_t now_ms)
 {
     bool is_own = !partition->topic->options.stamped && batch->max_timestamp_ms > 0;
     return is_own ? (uint64_t)batch->max_timestamp_ms : now_ms;
 }
 
-// Returns the error of spool_refuse() unless the batch has only tombstones.
-static enum error refuse_values(struct spool *spool, const struct partition *partition,
-                                const struct batch *batch)
-{
-    struct record_reader reader;
-    struct record record = {.offset = 0};
-    struct extent *memory;
-    enum error error = records_open(spool, batch, &reader, &memory);
-    while (!error && !record.value.data)
-        error = record_next(&reader, &record);
-    if (memory)
-        spool_release(memory);
-    if (error == ERROR_EMPTY)
-        return ERROR_NONE;
-    return error == ERROR_FULL ? error : spool_refuse(spool, partition);
-}
-
-// The checks and preparations that small and large batches share. Returns true if the batch is to
-// be appended.
-static bool admit(struct spool *spool, struct partition *partition, struct batch *batch,
-                  struct spool_append *append, enum error *error)
+bool partition_admits(struct partitions *partitions, const struct partition *partition,
+                      const struct batch *batch, struct store_append *append, enum error *error)
 {
     const struct entry_topic *options = &partition->topic->options;
-    if (round_up_u64(batch->bytes.size, DEVICE_BLOCK) > segment_room(&spool->directory) ||
-        (options->batch_size_max > 0 && batch->bytes.size > options->batch_size_max &&
-         !is_marker(batch))) {
+    size_t size = batch->bytes.size;
+    if (!journal_fits(partitions->journal,
+                      ENTRIES_OF_BATCH + (size > STORE_SMALL_MAX ? BATCH_HEADER_SIZE : size)))
+        *error = ERROR_FULL;
+    else if (round_up_u64(size, DEVICE_BLOCK) > segment_room(&partitions->directory) ||
+             (options->batch_size_max > 0 && size > options->batch_size_max && !is_marker(batch)))
         *error = ERROR_TOO_LARGE;
-        return false;
-    }
-    if (!is_new(spool, partition, batch, append, error))
-        return false;
-    *error =
-        compaction_blocks(spool, partition) ? ERROR_FULL : find_offsets(spool, partition, batch);
-    if (!*error && !options->stamped)
-        *error = batch_find_max_time(spool, batch);
-    if (!*error && partition->marker_count > 0 && !is_marker(batch) &&
-        !space_fits_batch(spool, partition, (uint32_t)batch->bytes.size))
-        *error = spool_refuse(spool, partition);
-    if (*error)
-        return false;
-    uint64_t now_ms = spool->now_ms();
-    roll_if_due(spool, partition, limit_time(newest_time(partition, batch, now_ms), now_ms));
-    if (!is_marker(batch) && space_is_for_tombstones(spool, partition, (uint32_t)batch->bytes.size))
-        *error = refuse_values(spool, partition, batch);
-    return !*error;
+    else if (is_new(partitions, partition, batch, append, error))
+        return !(*error = find_offsets(partitions, partition, batch));
+    return false;
 }
 
 // Gives a batch, which is in the extent's memory now, its offset, and tells the journal.
-static enum error add_batch(struct spool *spool, struct partition *partition, struct extent *extent,
-                            const struct batch *batch, struct spool_append *append)
+static enum error add_batch(struct partitions *partitions, struct partition *partition,
+                            struct extent *extent, const struct batch *batch,
+                            struct store_append *append)
 {
     bool placed = !partition->open;
     uint32_t size = (uint32_t)batch->bytes.size;
-    uint8_t *bytes = extent_memory(&spool->arena, extent) + extent->size;
+    uint8_t *bytes = extent_memory(&partitions->arena, extent) + extent->size;
     append->first_offset = partition->next_offset;
     append->next_offset = partition->next_offset + (uint32_t)batch->last_offset_delta + 1;
     batch_stamp(bytes, (int64_t)append->first_offset, 0);
-    uint64_t now_ms = spool->now_ms(), newest_ms = newest_time(partition, batch, now_ms);
+    uint64_t now_ms = partitions->journal->now_ms(),
+             newest_ms = newest_time(partition, batch, now_ms);
     append->time_ms = partition->topic->options.stamped ? (int64_t)now_ms : -1;
     if (append->time_ms >= 0)
         batch_stamp_append_time(bytes, append->time_ms);
@@ -364,13 +305,13 @@ static enum error add_batch(struct spool *spool, struct partition *partition, st
         batch_stamp_max_time(bytes, batch->max_timestamp_ms);
     struct entry_batch entry = {
         .entry = {.size = sizeof(entry), .type = ENTRY_BATCH},
-        .partition = partition_number(&spool->directory, partition),
+        .partition = partition_number(&partitions->directory, partition),
         .segment = extent->segment,
         .run = extent->at,
         .at = extent->at + extent->size,
         .size = size,
-        .chain = spool->directory.segments[extent->segment].chain,
-        .mark = spool->directory.segments[extent->segment].mark,
+        .chain = partitions->directory.segments[extent->segment].chain,
+        .mark = partitions->directory.segments[extent->segment].mark,
         .placed = placed,
         .first_offset = append->first_offset,
         .next_offset = append->next_offset,
@@ -380,15 +321,13 @@ static enum error add_batch(struct spool *spool, struct partition *partition, st
         .sequence = is_marker(batch) ? -1 : batch->base_sequence,
         .epoch = batch->producer_epoch,
     };
-    index_note(spool, partition, extent->segment, entry.at, append->first_offset);
+    index_note(partitions, partition, extent->segment, entry.at, append->first_offset);
     enum error error =
-        journal_change(spool, &entry.entry, bytes, placed ? BATCH_HEADER_SIZE : size);
+        partitions_change(partitions, &entry.entry, bytes, placed ? BATCH_HEADER_SIZE : size);
     if (error)
         return error;
-    spool->figures.appended_records += append->next_offset - append->first_offset;
-    spool->figures.appended_bytes += size;
-    if (partition->topic->options.compacted)
-        spool->compaction.debt += (uint64_t)size * COMPACTION_DEBT_FACTOR;
+    partitions->journal->figures.appended_records += append->next_offset - append->first_offset;
+    partitions->journal->figures.appended_bytes += size;
     extent->size += size;
     extent->next_offset = append->next_offset;
     append->end = extent->size;
@@ -397,38 +336,18 @@ static enum error add_batch(struct spool *spool, struct partition *partition, st
     append->waiter.done = appended;
     // A transaction outlives a restart, so it must not lose an acknowledged batch.
     bool is_transactional = batch->attributes & BATCH_TRANSACTIONAL;
-    journal_wait(spool, is_transactional ? SPOOL_POWER_CUT : partition->topic->options.durability,
+    journal_wait(partitions->journal,
+                 is_transactional ? STORE_POWER_CUT : partition->topic->options.durability,
                  &append->waiter);
     return ERROR_NONE;
 }
 
-struct extent *spool_reserve(struct spool *spool, uint32_t size, uint8_t **memory)
-{
-    struct extent *extent = extents_take(&spool->arena, size);
-    if (extent)
-        *memory = extent_memory(&spool->arena, extent);
-    else
-        settle_all(spool);
-    return extent;
-}
-
-void spool_release(struct extent *extent)
-{
-    extent_release(extent);
-}
-
 static void placed(struct device_operation *operation, enum error error)
 {
-    struct extent *extent =
-        (struct extent *)((uint8_t *)operation - offsetof(struct extent, writing));
-    struct spool *spool = extent->spool;
-    spool->directory.segments[extent->segment].busy--;
-    bool is_last = --extent->group->placing == 0 && extent->group->state != GROUP_OPEN;
+    struct extent *extent = CONTAINER_OF(operation, struct extent, writing);
+    extent->partitions->directory.segments[extent->segment].busy--;
     extent_release(extent);
-    if (error)
-        return spool_fail(spool, error);
-    if (is_last)
-        journal_advance(spool);
+    journal_end_placing(extent->group, error);
 }
 
 // Recovery truncates a partition at a large batch that a power cut has torn, and keeps the rest of
@@ -436,107 +355,59 @@ static void placed(struct device_operation *operation, enum error error)
 // batches in the same frame. Its large batches are therefore flushed before their frame is written.
 static void flush_placed(struct device_operation *operation, enum error error)
 {
-    struct extent *extent =
-        (struct extent *)((uint8_t *)operation - offsetof(struct extent, writing));
+    struct extent *extent = CONTAINER_OF(operation, struct extent, writing);
     if (error)
         return placed(operation, error);
     operation->done = placed;
-    device_flush(extent->spool->device, operation);
+    device_flush(extent->partitions->device, operation);
 }
 
-static enum error append_large(struct spool *spool, struct partition *partition,
+static enum error append_large(struct partitions *partitions, struct partition *partition,
                                const struct batch *batch, struct extent *extent,
-                               struct spool_append *append)
+                               struct store_append *append)
 {
     uint32_t size = (uint32_t)batch->bytes.size, whole = (uint32_t)round_up_u64(size, DEVICE_BLOCK);
-    if (!journal_fits(spool, ENTRIES_OF_BATCH + BATCH_HEADER_SIZE))
-        return ERROR_FULL;
-    enum error error;
-    struct batch admitted = *batch;
-    if (!admit(spool, partition, &admitted, append, &error))
-        return error;
     if (partition->open)
-        run_close(spool, partition);
-    error = find_place(spool, partition, size, extent);
-    if (error)
-        return error;
+        run_close(partitions, partition);
     CHECK(whole <= extent_capacity(extent));
-    extent->first_offset = partition->next_offset;
-    list_newest(partition, extent);
-    error = add_batch(spool, partition, extent, &admitted, append);
+    list_at_end(partitions, partition, extent);
+    enum error error = add_batch(partitions, partition, extent, batch, append);
     CHECK(!error);
-    uint8_t *memory = extent_memory(&spool->arena, extent);
+    uint8_t *memory = extent_memory(&partitions->arena, extent);
     memset(memory + size, 0, whole - size);
     struct device_write write = {
-        .offset = segment_offset(&spool->layout, extent->segment) + extent->at,
+        .offset = segment_offset(partitions->layout, extent->segment) + extent->at,
         .memory = memory,
         .size = whole,
     };
-    extent->spool = spool;
-    extent->group = journal_group(spool);
-    extent->group->placing++;
-    spool->journal.placed += whole;
-    bool is_ordered = partition == offsets_partition(spool);
-    extent->group->is_ordered |= is_ordered;
+    extent->partitions = partitions;
+    bool is_ordered = partition == offsets_partition(partitions);
+    extent->group = journal_begin_placing(partitions->journal, whole, is_ordered);
     extent->writing.done = is_ordered ? flush_placed : placed;
-    spool->directory.segments[extent->segment].busy++;
+    partitions->directory.segments[extent->segment].busy++;
     extent_use(extent);
-    device_write(spool->device, &write, true, &extent->writing);
+    device_write(partitions->device, &write, true, &extent->writing);
     return ERROR_NONE;
 }
 
-static enum error append_copy(struct spool *spool, struct partition *partition,
-                              const struct batch *batch, struct spool_append *append)
-{
-    uint8_t *memory;
-    if (batch->bytes.size > largest_region(spool))
-        return ERROR_TOO_LARGE;
-    struct extent *extent = spool_reserve(spool, (uint32_t)batch->bytes.size, &memory);
-    if (!extent)
-        return ERROR_FULL;
-    struct batch copy = *batch;
-    copy.bytes = span_of(memcpy(memory, batch->bytes.data, batch->bytes.size), batch->bytes.size);
-    enum error error = append_large(spool, partition, &copy, extent, append);
-    extent_release(extent);
-    return error;
-}
-
-enum error spool_append_received(struct spool *spool, struct partition *partition,
-                                 const struct batch *batch, struct spool_slot *slot,
-                                 struct spool_append *append)
+enum error partition_append(struct partitions *partitions, struct partition *partition,
+                            const struct batch *batch, struct store_slot *slot,
+                            struct store_append *append)
 {
     uint32_t size = slot->size;
-    struct batch admitted = *batch;
-    CHECK(batch->bytes.size == size);
-    admitted.bytes.data = slot->bytes;
-    if (spool->failed)
-        return spool->failed;
-    if (size > SPOOL_SMALL_MAX)
-        return slot->extent ? append_large(spool, partition, &admitted, slot->extent, append)
-                            : append_copy(spool, partition, &admitted, append);
-    if (!journal_fits(spool, size + ENTRIES_OF_BATCH))
-        return ERROR_FULL;
-    enum error error;
-    if (!admit(spool, partition, &admitted, append, &error))
-        return error;
+    DCHECK(partition_fits(partitions, partition, size));
+    if (size > STORE_SMALL_MAX)
+        return append_large(partitions, partition, batch, slot->extent, append);
     if (!partition->open || size > extent_capacity(partition->newest) - partition->newest->size) {
-        error = make_run(spool, partition, slot);
+        enum error error = make_run(partitions, partition, slot);
         if (error)
             return error;
     }
     struct extent *run = partition->newest;
-    uint8_t *end = extent_memory(&spool->arena, run) + run->size;
+    uint8_t *end = extent_memory(&partitions->arena, run) + run->size;
     if (slot->bytes != end) {
         slot_evict(run);
         memcpy(end, slot->bytes, size);
     }
-    return add_batch(spool, partition, run, &admitted, append);
-}
-
-enum error spool_append(struct spool *spool, struct partition *partition, const struct batch *batch,
-                        struct spool_append *append)
-{
-    struct spool_slot slot = {.bytes = (uint8_t *)(uintptr_t)batch->bytes.data,
-                              .size = (uint32_t)batch->bytes.size};
-    return spool_append_received(spool, partition, batch, &slot, append);
+    return add_batch(partitions, partition, run, batch, append);
 }

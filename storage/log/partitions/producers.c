@@ -1,4 +1,4 @@
-#include "storage/log/producers.h"
+#include "storage/log/partitions/producers.h"
 
 #include <limits.h>
 #include <stdlib.h>

@@ -17,22 +17,9 @@
 #include <stdint.h>
 
 #include "base/error.h"
+#include "storage/log/format/api.h"
 
-#define PRODUCER_BATCHES 5u
-#define PRODUCER_NONE    UINT32_MAX
-
-// Of one producer in one partition.
-struct producer {
-    int64_t id;
-    uint32_t partition;
-    int16_t epoch;
-    uint16_t count; // of batches that are known
-    struct {
-        uint64_t first_offset;
-        int32_t sequence; // of the first record
-        int32_t records;
-    } batches[PRODUCER_BATCHES]; // the newest last; no records: a marker, or a refused first batch
-};
+#define PRODUCER_NONE UINT32_MAX
 
 struct batch;
 struct producers;

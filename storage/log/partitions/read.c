@@ -2,13 +2,13 @@
 // segment by one read, is checked, and stays in memory for as long as it is being sent.
 #include <string.h>
 
-#include "storage/log/spool_priv.h"
+#include "storage/log/partitions/partitions.h"
 #include "storage/record/batch_walk.h"
 
 #define REACH_MAX      (1u << 20)   // bytes that are read because what is wanted may begin there
 #define SINCE_SIZE_MAX (128u << 10) // bytes that are looked at at once for a time
 
-static void add_piece(struct spool_read *read, struct extent *extent, const uint8_t *from,
+static void add_piece(struct store_read *read, struct extent *extent, const uint8_t *from,
                       uint64_t size)
 {
     extent_use(extent);
@@ -32,7 +32,7 @@ static uint32_t whole_batches(const uint8_t *from, uint32_t size, uint32_t size_
     return taken;
 }
 
-bool read_take(struct spool_read *read, struct extent *extent, struct span batches, uint32_t *left)
+bool read_take(struct store_read *read, struct extent *extent, struct span batches, uint32_t *left)
 {
     const uint8_t *from = batches.data, *end = from + batches.size;
     while (read->count == 0 && from < end && batch_next_offset_at(from) <= read->offset)
@@ -44,10 +44,11 @@ bool read_take(struct spool_read *read, struct extent *extent, struct span batch
     return from + size == end;
 }
 
-static void read_memory(struct spool *spool, struct extent *extent, struct spool_read *read)
+static void read_memory(struct partitions *partitions, struct extent *extent,
+                        struct store_read *read)
 {
-    for (uint32_t left = read->size_max; read->count < SPOOL_PIECES; extent = extent->newer) {
-        struct span batches = span_of(extent_memory(&spool->arena, extent), extent->durable);
+    for (uint32_t left = read->size_max; read->count < STORE_PIECES; extent = extent->newer) {
+        struct span batches = span_of(extent_memory(&partitions->arena, extent), extent->durable);
         // Where the topic's durability was changed, what follows may last before this does.
         if (!read_take(read, extent, batches, &left) || extent->durable < extent->size ||
             !extent->newer || extent->newer->first_offset != extent->next_offset)
@@ -55,13 +56,14 @@ static void read_memory(struct spool *spool, struct extent *extent, struct spool
     }
 }
 
-uint32_t find_segment(const struct spool *spool, const struct partition *partition, uint64_t offset)
+uint32_t find_segment(const struct partitions *partitions, const struct partition *partition,
+                      uint64_t offset)
 {
     uint32_t low = 0, high = partition->segment_count;
     while (high - low > 1) {
         uint32_t middle = low + (high - low) / 2;
         uint32_t number = partition_segment(partition, middle);
-        if (spool->directory.segments[number].first_offset <= offset)
+        if (partitions->directory.segments[number].first_offset <= offset)
             low = middle;
         else
             high = middle;
@@ -69,19 +71,21 @@ uint32_t find_segment(const struct spool *spool, const struct partition *partiti
     return low;
 }
 
-static struct hint *hint_of(struct spool *spool, const struct partition *partition, uint64_t offset)
+static struct hint *hint_of(struct partitions *partitions, const struct partition *partition,
+                            uint64_t offset)
 {
-    uint64_t mixed = (offset ^ ((uint64_t)partition_number(&spool->directory, partition) << 40)) *
-                     UINT64_C(0x9e3779b97f4a7c15);
-    return &spool->hints[(mixed >> 32) % HINTS];
+    uint64_t mixed =
+        (offset ^ ((uint64_t)partition_number(&partitions->directory, partition) << 40)) *
+        UINT64_C(0x9e3779b97f4a7c15);
+    return &partitions->hints[(mixed >> 32) % HINTS];
 }
 
 // The extent that has the offset in memory, or NULL; `after` is the first one behind it. Each large
 // batch is an extent, so the search begins near the offset where it can.
-static struct extent *find_extent(struct spool *spool, const struct partition *partition,
+static struct extent *find_extent(struct partitions *partitions, const struct partition *partition,
                                   uint64_t offset, struct extent **after)
 {
-    struct extent *extent = hint_of(spool, partition, offset)->extent;
+    struct extent *extent = hint_of(partitions, partition, offset)->extent;
     if (!extent || extent->partition != partition)
         extent = partition->oldest;
     extent = extent && extent->newer && extent->newer->next_offset > offset ? extent->newer
@@ -95,20 +99,21 @@ static struct extent *find_extent(struct spool *spool, const struct partition *p
 }
 
 // Keeps where the last piece ended.
-static void remember_end(const struct spool_read *read)
+static void remember_end(const struct store_read *read)
 {
-    struct spool *spool = read->spool;
+    struct partitions *partitions = read->partitions;
     if (read->count == 0)
         return;
     struct extent *extent = read->extents[read->count - 1];
     const struct span *piece = &read->pieces[read->count - 1];
-    const uint8_t *end = piece->data + piece->size, *memory = extent_memory(&spool->arena, extent);
+    const uint8_t *end = piece->data + piece->size,
+                  *memory = extent_memory(&partitions->arena, extent);
     bool whole = end == memory + extent->size;
     uint64_t next = whole ? extent->next_offset : load_be64(end);
-    *hint_of(spool, read->partition, next) = (struct hint){
+    *hint_of(partitions, read->partition, next) = (struct hint){
         .offset = next,
         .segment = extent->segment,
-        .mark = spool->directory.segments[extent->segment].mark,
+        .mark = partitions->directory.segments[extent->segment].mark,
         .at = extent->at + (uint32_t)(end - memory),
         .extent = extent->partition ? extent : NULL,
     };
@@ -118,23 +123,22 @@ static void cold_ended(struct device_operation *operation, enum error error);
 
 static void cold_tried(struct device_operation *operation, enum error error)
 {
-    struct spool_read *read =
-        (struct spool_read *)((uint8_t *)operation - offsetof(struct spool_read, operation));
-    struct spool *spool = read->spool;
+    struct store_read *read = CONTAINER_OF(operation, struct store_read, operation);
+    struct partitions *partitions = read->partitions;
     struct extent *extent = read->extents[0];
     if (!error)
         return cold_ended(operation, error);
     operation->done = cold_ended;
-    salvage_read(&read->salvage, spool->device,
-                 segment_offset(&spool->layout, read->segment) + read->from,
-                 extent_memory(&spool->arena, extent), extent->size, operation);
+    salvage_read(&read->salvage, partitions->device,
+                 segment_offset(partitions->layout, read->segment) + read->from,
+                 extent_memory(&partitions->arena, extent), extent->size, operation);
 }
 
 // Starts to read what follows `read->at` in the segment, as far as it is on the disk. False: that
 // is nothing.
-static bool read_disk(struct spool_read *read, uint32_t size, enum error *error)
+static bool read_disk(struct store_read *read, uint32_t size, enum error *error)
 {
-    struct spool *spool = read->spool;
+    struct partitions *partitions = read->partitions;
     uint32_t from = read->at / DEVICE_BLOCK * DEVICE_BLOCK;
     uint32_t whole = (uint32_t)round_up_u64(read->end - from, DEVICE_BLOCK);
     if (read->at >= read->end)
@@ -143,7 +147,7 @@ static bool read_disk(struct spool_read *read, uint32_t size, enum error *error)
     if (size > whole)
         size = whole;
     uint8_t *memory;
-    struct extent *extent = spool_reserve(spool, size, &memory);
+    struct extent *extent = partitions_reserve(partitions, size, &memory);
     if (!extent) {
         *error = ERROR_FULL;
         return true;
@@ -152,24 +156,24 @@ static bool read_disk(struct spool_read *read, uint32_t size, enum error *error)
     read->extents[0] = extent;
     read->from = from;
     read->operation.done = cold_tried;
-    spool->directory.segments[read->segment].busy++;
-    device_read(spool->device, segment_offset(&spool->layout, read->segment) + from, memory, size,
-                &read->operation);
-    spool->figures.disk_read_bytes += size;
+    partitions->directory.segments[read->segment].busy++;
+    device_read(partitions->device, segment_offset(partitions->layout, read->segment) + from,
+                memory, size, &read->operation);
+    partitions->journal->figures.disk_read_bytes += size;
     read->under_way = true;
     return true;
 }
 
-static void read_from(struct spool_read *read, uint32_t at, uint64_t offset)
+static void read_from(struct store_read *read, uint32_t at, uint64_t offset)
 {
     read->at = at;
     read->expected = offset;
     read->reach = 0;
 }
 
-static bool use_hint(struct spool_read *read, const struct segment *segment)
+static bool use_hint(struct store_read *read, const struct segment *segment)
 {
-    const struct hint *hint = hint_of(read->spool, read->partition, read->offset);
+    const struct hint *hint = hint_of(read->partitions, read->partition, read->offset);
     if (hint->offset != read->offset || hint->segment != read->segment ||
         hint->mark != segment->mark || hint->mark == 0)
         return false;
@@ -177,9 +181,9 @@ static bool use_hint(struct spool_read *read, const struct segment *segment)
     return true;
 }
 
-static bool use_index(struct spool_read *read, const struct index *index)
+static bool use_index(struct store_read *read, const struct index *index)
 {
-    const struct segment *segment = &read->spool->directory.segments[read->segment];
+    const struct segment *segment = &read->partitions->directory.segments[read->segment];
     bool by_time = read->time_ms != UINT64_MAX;
     uint64_t wanted = by_time ? UINT32_MAX : read->offset - segment->first_offset;
     const struct index_entry *entry =
@@ -195,11 +199,11 @@ static bool use_index(struct spool_read *read, const struct index *index)
     return true;
 }
 
-static enum error go_on(struct spool_read *read);
+static enum error go_on(struct store_read *read);
 
 // While something was read, its segment may have been merged into another: then all begins again.
 // False: what was wanted is deleted.
-static bool is_there(struct spool_read *read, const struct segment *segment)
+static bool is_there(struct store_read *read, const struct segment *segment)
 {
     const struct partition *partition = read->partition;
     if (segment->partition != partition)
@@ -209,30 +213,29 @@ static bool is_there(struct spool_read *read, const struct segment *segment)
 }
 
 // Where the segment has none for what is wanted, it is read from where it was learned so far.
-static void use_disk_index(struct spool_read *read, const struct index *index)
+static void use_disk_index(struct store_read *read, const struct index *index)
 {
-    struct spool *spool = read->spool;
+    struct partitions *partitions = read->partitions;
     const struct index *newest = read->partition->segment_index;
-    uint32_t until = spool->directory.segments[read->segment].used;
+    uint32_t until = partitions->directory.segments[read->segment].used;
     if (index && use_index(read, index))
         return;
     if (!index && newest && newest->segment == read->segment)
         index = newest;
     if (index && index->count > 0)
         until = index->entries[0].at;
-    index_learn_from(spool, read->segment, until);
-    if (!use_index(read, &spool->indexes.learning.index))
+    index_learn_from(partitions, read->segment, until);
+    if (!use_index(read, &partitions->indexes.learning.index))
         read->reach = REACH_MAX;
 }
 
 static void index_read(struct device_operation *operation, enum error error)
 {
-    struct spool_read *read =
-        (struct spool_read *)((uint8_t *)operation - offsetof(struct spool_read, operation));
-    struct spool *spool = read->spool;
+    struct store_read *read = CONTAINER_OF(operation, struct store_read, operation);
+    struct partitions *partitions = read->partitions;
     struct extent *extent = read->extents[0];
-    struct segment *segment = &spool->directory.segments[read->segment];
-    const struct index *index = (const struct index *)extent_memory(&spool->arena, extent);
+    struct segment *segment = &partitions->directory.segments[read->segment];
+    const struct index *index = (const struct index *)extent_memory(&partitions->arena, extent);
     segment->busy--;
     read->under_way = false;
     bool holds = !error && index_holds(index, read->segment, segment->mark);
@@ -246,9 +249,9 @@ static void index_read(struct device_operation *operation, enum error error)
 
 // Begins as near to what is wanted as is known: where a read ended, or by the segment's index, in
 // memory or on the disk; then that is under way.
-static enum error seek(struct spool_read *read, const struct segment *segment)
+static enum error seek(struct store_read *read, const struct segment *segment)
 {
-    struct spool *spool = read->spool;
+    struct partitions *partitions = read->partitions;
     const struct index *index = read->partition->segment_index;
     bool by_time = read->time_ms != UINT64_MAX;
     read->unsought = false;
@@ -258,34 +261,34 @@ static enum error seek(struct spool_read *read, const struct segment *segment)
         (index && index->segment == read->segment && use_index(read, index)))
         return ERROR_NONE;
     uint8_t *memory;
-    struct extent *extent = spool_reserve(spool, DEVICE_BLOCK, &memory);
+    struct extent *extent = partitions_reserve(partitions, DEVICE_BLOCK, &memory);
     if (!extent)
         return ERROR_FULL;
     read->extents[0] = extent;
     read->operation.done = index_read;
-    spool->directory.segments[read->segment].busy++;
+    partitions->directory.segments[read->segment].busy++;
     read->under_way = true;
-    device_read(spool->device, segment_index_offset(&spool->layout, read->segment), memory,
+    device_read(partitions->device, segment_index_offset(partitions->layout, read->segment), memory,
                 DEVICE_BLOCK, &read->operation);
     return ERROR_NONE;
 }
 
 // Finds where to go on: in memory, or on the disk. Ends with pieces, with an error, or under way.
-static enum error go_on(struct spool_read *read)
+static enum error go_on(struct store_read *read)
 {
-    struct spool *spool = read->spool;
+    struct partitions *partitions = read->partitions;
     const struct partition *partition = read->partition;
     enum error error = ERROR_NONE;
     for (;;) {
-        struct extent *after, *extent = find_extent(spool, partition, read->offset, &after);
+        struct extent *after, *extent = find_extent(partitions, partition, read->offset, &after);
         if (extent) {
-            read_memory(spool, extent, read);
+            read_memory(partitions, extent, read);
             remember_end(read);
             return ERROR_NONE;
         }
-        uint32_t index = find_segment(spool, partition, read->offset);
+        uint32_t index = find_segment(partitions, partition, read->offset);
         uint32_t number = partition_segment(partition, index);
-        const struct segment *segment = &spool->directory.segments[number];
+        const struct segment *segment = &partitions->directory.segments[number];
         if (read->segment != number) {
             read->segment = number;
             read->unsought = true;
@@ -305,7 +308,7 @@ static enum error go_on(struct spool_read *read)
             read->offset = after->first_offset;
         else if (index + 1 < partition->segment_count) {
             number = partition_segment(partition, index + 1);
-            read->offset = spool->directory.segments[number].first_offset;
+            read->offset = partitions->directory.segments[number].first_offset;
         } else
             return ERROR_NONE;
     }
@@ -315,14 +318,14 @@ static enum error go_on(struct spool_read *read)
 // next one follows where it should have been, is rotten, and mended. One that does not fit at all
 // was left by who had the segment before, where something is lost: it is nobody's. BATCH_WALK_CUT:
 // the next one is to be read first.
-static enum batch_walk_step check_offset(struct spool_read *read, const struct batch_walk *walk,
+static enum batch_walk_step check_offset(struct store_read *read, const struct batch_walk *walk,
                                          struct batch *batch, bool is_lost)
 {
     uint64_t found = (uint64_t)batch->base_offset;
     uint64_t records = (uint64_t)batch->last_offset_delta + 1;
     if (found != read->expected) {
         struct batch_walk ahead = *walk;
-        uint64_t next = read->spool->directory.segments[read->segment].next_offset;
+        uint64_t next = read->partitions->directory.segments[read->segment].next_offset;
         enum batch_walk_step step = batch_walk_next(&ahead);
         if (step == BATCH_WALK_FOUND)
             next = (uint64_t)ahead.batch.base_offset;
@@ -331,7 +334,7 @@ static enum batch_walk_step check_offset(struct spool_read *read, const struct b
                 return step;
             if (is_lost || read->expected + records != next)
                 return BATCH_WALK_ROT;
-            read->spool->figures.mended++;
+            read->partitions->journal->figures.mended++;
             batch->base_offset = (int64_t)read->expected;
             batch_stamp((uint8_t *)batch->bytes.data, batch->base_offset, batch->leader_epoch);
         }
@@ -342,9 +345,9 @@ static enum batch_walk_step check_offset(struct spool_read *read, const struct b
 
 // Whether the batch that the index named is where it said. A run that was brought back after a
 // power cut may have been closed up.
-static bool is_sought(struct spool_read *read, const uint8_t *memory)
+static bool is_sought(struct store_read *read, const uint8_t *memory)
 {
-    const struct segment *segment = &read->spool->directory.segments[read->segment];
+    const struct segment *segment = &read->partitions->directory.segments[read->segment];
     bool found = !read->sought || load_be64(memory + read->at - read->from) == read->expected;
     read->sought = false;
     if (!found)
@@ -354,11 +357,11 @@ static bool is_sought(struct spool_read *read, const uint8_t *memory)
 
 // A batch behind a gap begins another piece; where there are no more, it moves up to the last one.
 // The extent ends with it, and says where on the disk that is.
-static void take_batch(struct spool_read *read, struct extent *extent, const struct batch *batch)
+static void take_batch(struct store_read *read, struct extent *extent, const struct batch *batch)
 {
-    uint8_t *memory = extent_memory(&read->spool->arena, extent);
+    uint8_t *memory = extent_memory(&read->partitions->arena, extent);
     uint32_t at = (uint32_t)(batch->bytes.data - memory), size = (uint32_t)batch->bytes.size;
-    if (read->count == 0 || (at != extent->size && read->count < SPOOL_PIECES)) {
+    if (read->count == 0 || (at != extent->size && read->count < STORE_PIECES)) {
         add_piece(read, extent, memory + at, 0);
         extent->size = at;
     }
@@ -372,19 +375,19 @@ static void take_batch(struct spool_read *read, struct extent *extent, const str
 
 // Takes what was read: from the batch that has the offset, as many as are wanted. False: none of
 // them is there.
-static bool take_batches(struct spool_read *read, struct extent *extent)
+static bool take_batches(struct store_read *read, struct extent *extent)
 {
-    struct spool *spool = read->spool;
-    const uint8_t *memory = extent_memory(&spool->arena, extent);
+    struct partitions *partitions = read->partitions;
+    const uint8_t *memory = extent_memory(&partitions->arena, extent);
     uint32_t size = extent->size, left = read->end - read->from, taken = 0;
     struct batch_walk walk = {
         .range = span_of(memory, size < left ? size : left),
         .at = read->at - read->from,
-        .batch_size_max = spool->directory.segment_size,
+        .batch_size_max = partitions->directory.segment_size,
         .more = size < left,
     };
     enum batch_walk_step step;
-    bool learns = index_learns(spool, read->segment, read->at);
+    bool learns = index_learns(partitions, read->segment, read->at);
     read->cut = false;
     if (!is_sought(read, memory))
         return false;
@@ -400,12 +403,12 @@ static bool take_batches(struct spool_read *read, struct extent *extent)
         }
         is_lost = step == BATCH_WALK_ROT;
         if (is_lost) {
-            spool->figures.rotten += passed;
+            partitions->journal->figures.rotten += passed;
             read->rotten = true;
             continue;
         }
         if (learns)
-            index_learn(spool, read->from + (uint32_t)(batch->bytes.data - memory), batch);
+            index_learn(partitions, read->from + (uint32_t)(batch->bytes.data - memory), batch);
         if ((uint64_t)batch_next_offset(batch) <= read->offset)
             continue;
         if (taken > 0 && taken + batch->bytes.size > read->size_max)
@@ -415,7 +418,7 @@ static bool take_batches(struct spool_read *read, struct extent *extent)
     }
     read->at = read->from + (uint32_t)walk.at;
     if (learns)
-        index_learned(spool, read->at);
+        index_learned(partitions, read->at);
     read->cut = step == BATCH_WALK_CUT;
     if (taken == 0)
         return false;
@@ -427,11 +430,10 @@ static bool take_batches(struct spool_read *read, struct extent *extent)
 
 static void cold_ended(struct device_operation *operation, enum error error)
 {
-    struct spool_read *read =
-        (struct spool_read *)((uint8_t *)operation - offsetof(struct spool_read, operation));
-    struct spool *spool = read->spool;
+    struct store_read *read = CONTAINER_OF(operation, struct store_read, operation);
+    struct partitions *partitions = read->partitions;
     struct extent *extent = read->extents[0];
-    struct segment *segment = &spool->directory.segments[read->segment];
+    struct segment *segment = &partitions->directory.segments[read->segment];
     segment->busy--;
     read->under_way = false;
     if (!error && segment->partition != read->partition)
@@ -447,16 +449,16 @@ static void cold_ended(struct device_operation *operation, enum error error)
         read->done(read, error);
 }
 
-static bool start(struct spool *spool, struct partition *partition, uint64_t offset,
-                  struct spool_read *read, enum error *error)
+static bool start(struct partitions *partitions, struct partition *partition, uint64_t offset,
+                  struct store_read *read, enum error *error)
 {
     *error = ERROR_NONE;
-    read->spool = spool;
+    read->partitions = partitions;
     read->partition = partition;
     read->life = partition->life;
     read->offset = offset;
-    if (read->size_max > largest_region(spool))
-        read->size_max = (uint32_t)largest_region(spool);
+    if (read->size_max > largest_region(partitions))
+        read->size_max = (uint32_t)largest_region(partitions);
     read->segment = SEGMENT_NONE;
     read->count = 0;
     read->under_way = read->sought = read->rotten = false;
@@ -467,30 +469,30 @@ static bool start(struct spool *spool, struct partition *partition, uint64_t off
     return !read->under_way;
 }
 
-bool spool_read(struct spool *spool, struct partition *partition, uint64_t offset,
-                uint32_t size_max, struct spool_read *read, enum error *error)
+bool partition_read(struct partitions *partitions, struct partition *partition, uint64_t offset,
+                    uint32_t size_max, struct store_read *read, enum error *error)
 {
     read->size_max = size_max;
     read->time_ms = UINT64_MAX;
-    return start(spool, partition, offset, read, error);
+    return start(partitions, partition, offset, read, error);
 }
 
-bool read_since(struct spool *spool, struct partition *partition, uint64_t offset, uint64_t time_ms,
-                struct spool_read *read, enum error *error)
+bool read_since(struct partitions *partitions, struct partition *partition, uint64_t offset,
+                uint64_t time_ms, struct store_read *read, enum error *error)
 {
     read->size_max = SINCE_SIZE_MAX;
     read->time_ms = time_ms;
-    return start(spool, partition, offset, read, error);
+    return start(partitions, partition, offset, read, error);
 }
 
-void read_drop_last(struct spool_read *read)
+void read_drop_last(struct store_read *read)
 {
     struct extent *extent = read->extents[--read->count];
     extent->readers--;
     extent_release(extent);
 }
 
-void spool_read_limit(struct spool_read *read, uint32_t size_max)
+void partition_read_limit(struct store_read *read, uint32_t size_max)
 {
     uint32_t count = 0;
     for (struct span *piece = read->pieces; piece < read->pieces + read->count; piece++) {
@@ -503,15 +505,15 @@ void spool_read_limit(struct spool_read *read, uint32_t size_max)
         read_drop_last(read);
 }
 
-uint32_t spool_bytes_after(struct spool *spool, const struct partition *partition, uint64_t offset,
-                           uint32_t max)
+uint32_t partition_bytes_after(struct partitions *partitions, const struct partition *partition,
+                               uint64_t offset, uint32_t max)
 {
-    const struct hint *hint = hint_of(spool, partition, offset);
+    const struct hint *hint = hint_of(partitions, partition, offset);
     uint64_t bytes = 0;
-    for (uint32_t i = find_segment(spool, partition, offset);
+    for (uint32_t i = find_segment(partitions, partition, offset);
          i < partition->segment_count && bytes < max; i++) {
         uint32_t number = partition_segment(partition, i);
-        const struct segment *segment = &spool->directory.segments[number];
+        const struct segment *segment = &partitions->directory.segments[number];
         bool is_known =
             hint->offset == offset && hint->segment == number && hint->mark == segment->mark;
         bytes += segment->used - (is_known ? hint->at : 0);
@@ -519,7 +521,7 @@ uint32_t spool_bytes_after(struct spool *spool, const struct partition *partitio
     return (uint32_t)MIN(bytes, max);
 }
 
-void spool_read_end(struct spool_read *read)
+void partition_read_end(struct store_read *read)
 {
     while (read->count > 0)
         read_drop_last(read);

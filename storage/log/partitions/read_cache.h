@@ -5,17 +5,17 @@
 // It therefore stops by itself when its results would be evicted before their use.
 #pragma once
 
-#include "storage/log/spool.h"
+#include "storage/log/partitions/api.h"
 
 #define READ_CACHE_ENTRIES 256u
 
 struct cached_read {
-    struct spool_read read; // first
-    struct spool_read *waiters;
+    struct store_read read; // first
+    struct store_read *waiters;
     uint64_t first_offset, next_offset; // the offsets that it serves
     uint32_t life;                      // the partition's; 0: the entry is unused
     uint32_t mark;                      // the segment's
-    uint32_t count;                     // of `read.pieces`, which spool_read_end() leaves in place
+    uint32_t count; // of `read.pieces`, which partition_read_end() leaves in place
     bool is_sequential;
 };
 

@@ -1,8 +1,9 @@
-#include "storage/log/salvage.h"
+#include "storage/log/partitions/salvage.h"
 
 #include "base/log.h"
 #include "base/os/clock.h"
-#include "storage/log/scan.h"
+#include "storage/log/format/scan.h"
+#include "storage/log/journal/now.h"
 
 #define PROBES 2u // one for each superblock
 

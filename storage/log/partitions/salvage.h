@@ -4,9 +4,6 @@
 
 #include "storage/device/device.h"
 
-#define SALVAGE_TRIES      3u  // reads of a block before it is given up
-#define SALVAGE_BLOCKS_MAX 16u // more bad blocks in one read suggest a failure of the whole disk
-
 struct salvage {
     struct device_operation operation; // first
     struct device *device;

@@ -3,35 +3,34 @@
 // journal or the memory must be free for others. What was written so and flushed is settled.
 #include <string.h>
 
-#include "storage/log/spool_priv.h"
+#include "storage/log/partitions/partitions.h"
 
 // Something has made room: goes on with what waited for it.
-static void go_on(struct spool *spool)
+static void go_on(struct partitions *partitions)
 {
-    settle(spool);
-    waiters_call(&spool->wanting_room, ERROR_NONE);
-    spool_submit(spool);
+    settle(partitions);
+    journal_wake(partitions->journal);
+    journal_poll(partitions->journal);
 }
 
 static void run_written(struct device_operation *operation, enum error error)
 {
-    struct extent *extent =
-        (struct extent *)((uint8_t *)operation - offsetof(struct extent, writing));
-    struct spool *spool = extent->spool;
-    spool->directory.segments[extent->segment].busy--;
+    struct extent *extent = CONTAINER_OF(operation, struct extent, writing);
+    struct partitions *partitions = extent->partitions;
+    partitions->directory.segments[extent->segment].busy--;
     if (error)
-        return spool_fail(spool, error);
-    extent->flush = spool->settling.flushes_begun + 1;
-    go_on(spool);
+        return journal_fail(partitions->journal, error);
+    extent->flush = partitions->settling.flushes_begun + 1;
+    go_on(partitions);
 }
 
-void run_open(struct spool *spool, struct extent *extent)
+void run_open(struct partitions *partitions, struct extent *extent)
 {
-    struct settling *settling = &spool->settling;
+    struct settling *settling = &partitions->settling;
     extent_use(extent);
-    extent->spool = spool;
-    extent->journaled = spool->journal.position;
-    extent->chain = spool->directory.segments[extent->segment].chain;
+    extent->partitions = partitions;
+    extent->journaled = partitions->journal->position;
+    extent->chain = partitions->directory.segments[extent->segment].chain;
     extent->opened_next = NULL;
     if (settling->first)
         settling->last->opened_next = extent;
@@ -42,33 +41,33 @@ void run_open(struct spool *spool, struct extent *extent)
         settling->unclosed = extent;
 }
 
-void run_close(struct spool *spool, struct partition *partition)
+void run_close(struct partitions *partitions, struct partition *partition)
 {
     struct extent *extent = partition->newest;
-    uint8_t *memory = extent_memory(&spool->arena, extent);
+    uint8_t *memory = extent_memory(&partitions->arena, extent);
     uint32_t whole = (uint32_t)round_up_u64(extent->size, DEVICE_BLOCK);
     CHECK(partition->open);
     partition->open = false;
     slot_evict(extent);
     memset(memory + extent->size, 0, whole - extent->size);
     struct device_write write = {
-        .offset = segment_offset(&spool->layout, extent->segment) + extent->at,
+        .offset = segment_offset(partitions->layout, extent->segment) + extent->at,
         .memory = memory,
         .size = whole,
     };
     extent->writing.done = run_written;
-    spool->directory.segments[extent->segment].busy++;
-    device_write(spool->device, &write, false, &extent->writing);
+    partitions->directory.segments[extent->segment].busy++;
+    device_write(partitions->device, &write, false, &extent->writing);
 }
 
 static void flushed(struct device_operation *operation, enum error error)
 {
-    struct spool *spool = spool_of(operation, settling.flush);
+    struct partitions *partitions = CONTAINER_OF(operation, struct partitions, settling.flush);
     if (error)
-        return spool_fail(spool, error);
-    spool->settling.flushes_done = spool->settling.flushes_begun;
-    spool->settling.pressed = false;
-    go_on(spool);
+        return journal_fail(partitions->journal, error);
+    partitions->settling.flushes_done = partitions->settling.flushes_begun;
+    partitions->settling.pressed = false;
+    go_on(partitions);
 }
 
 static void forget_settled(struct settling *settling)
@@ -83,38 +82,54 @@ static void forget_settled(struct settling *settling)
     }
 }
 
-static void close_before(struct spool *spool, uint64_t horizon)
+static void close_before(struct partitions *partitions, uint64_t horizon)
 {
     struct extent *extent;
-    while ((extent = spool->settling.unclosed) && extent->journaled < horizon) {
-        spool->settling.unclosed = extent->opened_next;
+    while ((extent = partitions->settling.unclosed) && extent->journaled < horizon) {
+        partitions->settling.unclosed = extent->opened_next;
         if (extent->partition && extent->partition->open && extent->partition->newest == extent)
-            run_close(spool, extent->partition);
+            run_close(partitions, extent->partition);
     }
 }
 
-void settle(struct spool *spool)
+void settle(struct partitions *partitions)
 {
-    struct settling *settling = &spool->settling;
-    struct journal *journal = &spool->journal;
-    uint64_t half = spool->layout.journal_size / 2;
-    uint64_t horizon = settling->pressed ? UINT64_MAX : MAX(journal->position, half) - half;
-    if (spool->failed)
+    struct settling *settling = &partitions->settling;
+    uint64_t half = partitions->layout->journal_size / 2;
+    uint64_t horizon =
+        settling->pressed ? UINT64_MAX : MAX(partitions->journal->position, half) - half;
+    if (partitions->journal->failed)
         return;
-    close_before(spool, horizon);
+    close_before(partitions, horizon);
     forget_settled(settling);
     const struct extent *first = settling->first;
-    journal->needed = MIN(first ? first->journaled : journal->position, spool->snapshots.older);
+    journal_keep_from(partitions->journal,
+                      first ? first->journaled : partitions->journal->position);
     if (first && first->flush > 0 && first->journaled < horizon &&
         settling->flushes_begun == settling->flushes_done) {
         settling->flushes_begun++;
         settling->flush.done = flushed;
-        device_flush(spool->device, &settling->flush);
+        device_flush(partitions->device, &settling->flush);
     }
 }
 
-void settle_all(struct spool *spool)
+void settle_all(struct partitions *partitions)
 {
-    spool->settling.pressed = true;
-    settle(spool);
+    partitions->settling.pressed = true;
+    settle(partitions);
+}
+
+struct extent *partitions_reserve(struct partitions *partitions, uint32_t size, uint8_t **memory)
+{
+    struct extent *extent = extents_take(&partitions->arena, size);
+    if (extent)
+        *memory = extent_memory(&partitions->arena, extent);
+    else
+        settle_all(partitions);
+    return extent;
+}
+
+void partitions_release(struct extent *extent)
+{
+    extent_release(extent);
 }

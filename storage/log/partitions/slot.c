@@ -1,7 +1,7 @@
 // Places for batches that are still arriving. A slot changes nothing that the log stores, and never
 // makes another producer wait: a run has at most one, which gives way to any append.
 
-#include "storage/log/spool_priv.h"
+#include "storage/log/partitions/partitions.h"
 
 #define RUN_SIZE_MAX (256U << 10)
 
@@ -12,18 +12,18 @@ uint32_t run_next_size(const struct partition *partition, uint32_t size)
     return MAX(MIN(run, RUN_SIZE_MAX), size);
 }
 
-void spool_slot_open(struct spool *spool, struct partition *partition, struct spool_slot *slot)
+void slot_open(struct partitions *partitions, struct partition *partition, struct store_slot *slot)
 {
     struct extent *run =
-        partition->open && slot->size <= SPOOL_SMALL_MAX ? partition->newest : NULL;
+        partition->open && slot->size <= STORE_SMALL_MAX ? partition->newest : NULL;
     slot->bytes = slot->spare;
     if (run && run->slot)
         return;
     if (run && slot->size <= extent_capacity(run) - run->size) {
-        slot->bytes = extent_memory(&spool->arena, run) + run->size;
+        slot->bytes = extent_memory(&partitions->arena, run) + run->size;
     } else {
         uint32_t size = run ? run_next_size(partition, slot->size) : slot->size;
-        slot->extent = spool_reserve(spool, size, &slot->bytes);
+        slot->extent = partitions_reserve(partitions, size, &slot->bytes);
         if (!slot->extent)
             return;
     }
@@ -32,14 +32,14 @@ void spool_slot_open(struct spool *spool, struct partition *partition, struct sp
         run->slot = slot;
 }
 
-void slot_detach(struct spool_slot *slot)
+void slot_detach(struct store_slot *slot)
 {
     if (slot->run)
         slot->run->slot = NULL;
     slot->run = NULL;
 }
 
-void spool_slot_close(struct spool_slot *slot)
+void slot_close(struct store_slot *slot)
 {
     slot_detach(slot);
     if (slot->extent)
@@ -50,9 +50,9 @@ void spool_slot_close(struct spool_slot *slot)
 
 void slot_evict(struct extent *run)
 {
-    struct spool_slot *slot = run->slot;
+    struct store_slot *slot = run->slot;
     if (!slot)
         return;
     memcpy(slot->spare, slot->bytes, slot->size);
-    spool_slot_close(slot);
+    slot_close(slot);
 }

@@ -1,9 +1,9 @@
-#include "storage/log/strangers.h"
+#include "storage/log/partitions/strangers.h"
 
 #include <string.h>
 
 #include "base/os/pages.h"
-#include "storage/log/now.h"
+#include "storage/log/journal/now.h"
 #include "storage/record/batch_walk.h"
 
 // Their CRC holds no more; their length does, so that what follows is found.
@@ -80,13 +80,13 @@ static bool is_all_known(const struct segment *segment, const struct entry_batch
     return chain == segment->chain;
 }
 
-enum error disown_strangers(struct spool *spool, uint32_t number,
+enum error disown_strangers(struct partitions *partitions, uint32_t number,
                             const struct entry_batch *const *known, uint32_t count)
 {
-    const struct segment *segment = &spool->directory.segments[number];
+    const struct segment *segment = &partitions->directory.segments[number];
     uint32_t from = segment->settled / DEVICE_BLOCK * DEVICE_BLOCK;
     uint64_t whole = round_up_u64(segment->used - from, DEVICE_BLOCK);
-    uint64_t offset = segment_offset(&spool->layout, number) + from;
+    uint64_t offset = segment_offset(partitions->layout, number) + from;
     void *memory;
     if (!segment->partition || segment->settled >= segment->used ||
         is_all_known(segment, known, count))
@@ -95,9 +95,9 @@ enum error disown_strangers(struct spool *spool, uint32_t number,
     if (error)
         return error;
     bool unreadable;
-    error = read_segment_now(spool->device, offset, memory, whole, &unreadable);
+    error = read_segment_now(partitions->device, offset, memory, whole, &unreadable);
     if (!error && spoil_strangers(segment, span_of(memory, segment->used - from), known, count))
-        error = write_now(spool->device, offset, memory, whole);
+        error = write_now(partitions->device, offset, memory, whole);
     pages_unmap(memory, whole);
     return error;
 }

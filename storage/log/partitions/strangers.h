@@ -4,9 +4,9 @@
 // tells them apart. What nobody vouches for is made unreadable: it is lost.
 #pragma once
 
-#include "storage/log/spool_priv.h"
+#include "storage/log/partitions/partitions.h"
 
 // Looks at what of a segment may not have lasted. `known` are its batches of which the journal
 // tells, in the order in which they lie there. ERROR_NO_MEMORY, or the disk's.
-enum error disown_strangers(struct spool *spool, uint32_t segment,
+enum error disown_strangers(struct partitions *partitions, uint32_t segment,
                             const struct entry_batch *const *known, uint32_t count);

@@ -3,30 +3,30 @@
 
 #include "base/bytes/byteorder.h"
 #include "base/hash/random.h"
-#include "storage/log/spool_priv.h"
+#include "storage/log/partitions/partitions.h"
 
 // Of a topic's id. The rest is its number: who asks by id may ask for very many.
 #define ID_RANDOM_SIZE 12u
 
 static const char *const durabilities[] = {
 #define WORD(name, word) [name] = word,
-    SPOOL_DURABILITY_LIST(WORD)
+    STORE_DURABILITY_LIST(WORD)
 #undef WORD
 };
 
-const char *spool_durability_word(enum spool_durability durability)
+const char *durability_word(enum store_durability durability)
 {
     return durabilities[durability];
 }
 
-struct topic *spool_find_topic(const struct spool *spool, struct span name)
+struct topic *partitions_find_topic(const struct partitions *partitions, struct span name)
 {
-    return directory_find(&spool->directory, name);
+    return directory_find(&partitions->directory, name);
 }
 
-struct topic *spool_next_topic(const struct spool *spool, uint32_t *place)
+struct topic *partitions_next_topic(const struct partitions *partitions, uint32_t *place)
 {
-    const struct directory *directory = &spool->directory;
+    const struct directory *directory = &partitions->directory;
     while (*place < directory->topic_max) {
         struct topic *topic = &directory->topics[(*place)++];
         if (topic->name_size > 0)
@@ -35,41 +35,86 @@ struct topic *spool_next_topic(const struct spool *spool, uint32_t *place)
     return NULL;
 }
 
-struct topic *spool_find_topic_id(const struct spool *spool, const uint8_t id[16])
+struct topic *partitions_find_topic_id(const struct partitions *partitions, const uint8_t id[16])
 {
     uint32_t number = load_be32(id + ID_RANDOM_SIZE);
-    if (number >= spool->directory.topic_max)
+    if (number >= partitions->directory.topic_max)
         return NULL;
-    struct topic *topic = &spool->directory.topics[number];
+    struct topic *topic = &partitions->directory.topics[number];
     bool found =
         topic->name_size > 0 && memcmp(topic->options.id, id, sizeof(topic->options.id)) == 0;
     return found ? topic : NULL;
 }
 
-struct spool_defaults *spool_defaults(struct spool *spool)
+static struct partition *partition_of(const struct partitions *partitions,
+                                      const struct topic *topic, uint32_t index)
 {
-    return &spool->defaults;
+    if (!topic || index >= topic->partition_count)
+        return NULL;
+    return &partitions->directory.partitions[topic->partitions[index]];
 }
 
-uint32_t spool_topic_count(const struct spool *spool)
+struct partition *partitions_find(const struct partitions *partitions, struct span topic,
+                                  uint32_t index)
+{
+    return partition_of(partitions, directory_find(&partitions->directory, topic), index);
+}
+
+struct partition *partitions_find_id(const struct partitions *partitions,
+                                     const uint8_t topic_id[16], uint32_t index)
+{
+    return partition_of(partitions, partitions_find_topic_id(partitions, topic_id), index);
+}
+
+struct partition *offsets_partition(const struct partitions *partitions)
+{
+    return partitions_find(partitions,
+                           span_of(STORE_OFFSETS_TOPIC, sizeof(STORE_OFFSETS_TOPIC) - 1), 0);
+}
+
+uint32_t partition_life(const struct partition *partition)
+{
+    return partition->life;
+}
+
+struct store_offsets partition_offsets(const struct partition *partition)
+{
+    uint64_t stable = partition->visible_offset;
+    if (partition->open_count > 0 && partition->open_offsets[0] < stable)
+        stable = partition->open_offsets[0];
+    return (struct store_offsets){
+        .first = partition->first_offset,
+        .next = partition->visible_offset,
+        .bytes = partition->size,
+        .appended = partition->next_offset,
+        .stable = stable > partition->first_offset ? stable : partition->first_offset,
+    };
+}
+
+struct store_defaults *partitions_defaults(struct partitions *partitions)
+{
+    return &partitions->defaults;
+}
+
+uint32_t partitions_topic_count(const struct partitions *partitions)
 {
     uint32_t place = 0, count = 0;
-    while (spool_next_topic(spool, &place))
+    while (partitions_next_topic(partitions, &place))
         count++;
     return count;
 }
 
-uint32_t spool_partitions_created(const struct spool *spool)
+uint32_t partitions_created(const struct partitions *partitions)
 {
-    return spool->directory.lives;
+    return partitions->directory.lives;
 }
 
-struct spool_topic spool_topic_view(const struct topic *topic)
+struct store_topic topic_view(const struct topic *topic)
 {
-    struct spool_topic view = {
+    struct store_topic view = {
         .name = span_of(topic->name, topic->name_size),
         .partitions = topic->partition_count,
-        .durability = (enum spool_durability)topic->options.durability,
+        .durability = (enum store_durability)topic->options.durability,
         .retention_ms = topic->options.retention_ms,
         .retention_bytes = topic->options.retention_bytes,
         .compacted = topic->options.compacted,
@@ -96,9 +141,9 @@ static uint32_t free_topic(const struct directory *directory)
     return number;
 }
 
-static enum error add_partitions(struct spool *spool, uint32_t topic, uint32_t count)
+static enum error add_partitions(struct partitions *partitions, uint32_t topic, uint32_t count)
 {
-    struct directory *directory = &spool->directory;
+    struct directory *directory = &partitions->directory;
     uint32_t index = directory->topics[topic].partition_count, end = index + count;
     enum error error = ERROR_NONE;
     for (uint32_t number = 0; index < end && !error; number++) {
@@ -110,19 +155,18 @@ static enum error add_partitions(struct spool *spool, uint32_t topic, uint32_t c
             .topic = topic,
             .index = index++,
         };
-        error = journal_change(spool, &entry.entry, NULL, 0);
+        error = partitions_change(partitions, &entry.entry, NULL, 0);
     }
-    space_warn_if_overcommitted(spool);
     return error;
 }
 
-static bool has_settings(const struct spool_topic *options)
+static bool has_settings(const struct store_topic *options)
 {
     return options->dirty_ppm || options->segment_ms || options->compaction_lag_min_ms ||
            options->compaction_lag_max_ms || options->settings.size;
 }
 
-uint32_t topic_entries_size(const struct spool_topic *options)
+uint32_t topic_entries_size(const struct store_topic *options)
 {
     uint64_t size = sizeof(struct entry_topic) + round_up_u64(options->name.size, 8);
     if (has_settings(options))
@@ -131,8 +175,8 @@ uint32_t topic_entries_size(const struct spool_topic *options)
 }
 
 // A new one, or one that is there, as it is from now on.
-static enum error write_topic(struct spool *spool, uint32_t number,
-                              const struct spool_topic *options)
+static enum error write_topic(struct partitions *partitions, uint32_t number,
+                              const struct store_topic *options)
 {
     struct entry_topic entry = {
         .entry = {.size = sizeof(entry), .type = ENTRY_TOPIC},
@@ -156,99 +200,61 @@ static enum error write_topic(struct spool *spool, uint32_t number,
         .compaction_lag_min_ms = options->compaction_lag_min_ms,
         .compaction_lag_max_ms = options->compaction_lag_max_ms,
     };
-    enum error error =
-        journal_change(spool, &entry.entry, options->name.data, (uint32_t)options->name.size);
+    enum error error = partitions_change(partitions, &entry.entry, options->name.data,
+                                         (uint32_t)options->name.size);
     if (error || !has_settings(options))
         return error;
-    return journal_change(spool, &settings.entry, options->settings.data,
-                          (uint32_t)options->settings.size);
+    return partitions_change(partitions, &settings.entry, options->settings.data,
+                             (uint32_t)options->settings.size);
 }
 
-// Bytes of the group that takes a topic and so many new partitions.
-static uint64_t entries_of(uint64_t partitions)
+enum error partitions_put_topic(struct partitions *partitions, const struct store_topic *options,
+                                struct store_waiter *waiter)
 {
-    return TOPIC_ENTRIES_SIZE_MAX + partitions * sizeof(struct entry_partition);
-}
-
-enum error spool_change_topic(struct spool *spool, const struct spool_topic *options,
-                              struct spool_waiter *waiter)
-{
-    const struct topic *topic = directory_find(&spool->directory, options->name);
-    if (spool->failed)
-        return spool->failed;
-    if (!topic)
-        return ERROR_NOT_FOUND;
-    if (options->partitions < topic->partition_count)
-        return ERROR_INVALID;
-    uint32_t more = options->partitions - topic->partition_count;
-    char why[ERRBUF_SIZE];
-    enum error error = spool_check_topic(spool, options, why);
-    if (error)
-        return error;
-    if (!journal_fits(spool, entries_of(more)))
-        return ERROR_FULL;
-    struct spool_topic changed = *options;
-    memcpy(changed.id, topic->options.id, sizeof(changed.id));
-    error = write_topic(spool, topic->options.topic, &changed);
+    const struct topic *topic = directory_find(&partitions->directory, options->name);
+    uint32_t more = options->partitions - (topic ? topic->partition_count : 0);
+    if (!journal_fits(partitions->journal,
+                      TOPIC_ENTRIES_SIZE_MAX + more * sizeof(struct entry_partition)))
+        return ERROR_FULL; // before all topics are looked at: one request may name very many
+    uint32_t number = topic ? topic->options.topic : free_topic(&partitions->directory);
+    if (number == partitions->directory.topic_max)
+        return ERROR_NO_SPACE;
+    struct store_topic made = *options;
+    if (topic) {
+        memcpy(made.id, topic->options.id, sizeof(made.id));
+    } else {
+        random_os_bytes(made.id, ID_RANDOM_SIZE);
+        store_be32(made.id + ID_RANDOM_SIZE, number);
+    }
+    enum error error = write_topic(partitions, number, &made);
     if (!error)
-        error = add_partitions(spool, topic->options.topic, more);
+        error = add_partitions(partitions, number, more);
     if (!error)
-        journal_wait(spool, SPOOL_POWER_CUT, waiter);
+        journal_wait(partitions->journal, STORE_POWER_CUT, waiter);
     return error;
 }
 
-enum error spool_forget_before(struct spool *spool, struct partition *partition, uint64_t offset,
-                               struct spool_waiter *waiter)
+enum error partition_forget_before(struct partitions *partitions, struct partition *partition,
+                                   uint64_t offset, struct store_waiter *waiter)
 {
     struct entry_partition entry = {
         .entry = {.size = sizeof(entry), .type = ENTRY_PARTITION},
-        .partition = partition_number(&spool->directory, partition),
+        .partition = partition_number(&partitions->directory, partition),
         .topic = partition->topic->options.topic,
         .index = partition->index,
         .first_offset = offset,
         .next_offset = partition->next_offset,
     };
-    if (spool->failed)
-        return spool->failed;
+    if (partitions->journal->failed)
+        return partitions->journal->failed;
     if (offset < partition->first_offset || offset > partition->visible_offset)
         return ERROR_NOT_FOUND;
-    if (!journal_fits(spool, sizeof(entry)))
+    if (!journal_fits(partitions->journal, sizeof(entry)))
         return ERROR_FULL;
-    enum error error = journal_change(spool, &entry.entry, NULL, 0);
-    journal_group(spool)->lasting = true;
+    enum error error = partitions_change(partitions, &entry.entry, NULL, 0);
+    journal_group(partitions->journal)->lasting = true;
     if (!error && waiter)
-        journal_wait(spool, SPOOL_POWER_CUT, waiter);
-    return error;
-}
-
-enum error spool_create_topic(struct spool *spool, const struct spool_topic *options,
-                              struct spool_waiter *waiter)
-{
-    struct directory *directory = &spool->directory;
-    if (spool->failed)
-        return spool->failed;
-    if (options->name.size == 0 || options->name.size > FORMAT_NAME_SIZE ||
-        options->partitions == 0 || options->partitions > FORMAT_PARTITIONS_MAX)
-        return ERROR_INVALID;
-    if (directory_find(directory, options->name))
-        return ERROR_EXISTS;
-    char why[ERRBUF_SIZE];
-    enum error error = spool_check_topic(spool, options, why);
-    if (error)
-        return error;
-    if (!journal_fits(spool, entries_of(options->partitions)))
-        return ERROR_FULL; // before all topics are looked at: one request may name very many
-    uint32_t number = free_topic(directory);
-    if (number == directory->topic_max)
-        return ERROR_NO_SPACE;
-    struct spool_topic made = *options;
-    random_os_bytes(made.id, ID_RANDOM_SIZE);
-    store_be32(made.id + ID_RANDOM_SIZE, number);
-    error = write_topic(spool, number, &made);
-    if (!error)
-        error = add_partitions(spool, number, options->partitions);
-    if (!error)
-        journal_wait(spool, SPOOL_POWER_CUT, waiter);
+        journal_wait(partitions->journal, STORE_POWER_CUT, waiter);
     return error;
 }
 
@@ -265,28 +271,29 @@ static void forget_extents(struct partition *partition)
     }
 }
 
-enum error spool_delete_topic(struct spool *spool, struct span name, struct spool_waiter *waiter)
+enum error partitions_delete_topic(struct partitions *partitions, struct span name,
+                                   struct store_waiter *waiter)
 {
-    struct directory *directory = &spool->directory;
+    struct directory *directory = &partitions->directory;
     const struct topic *topic = directory_find(directory, name);
     struct entry_topic_gone entry = {.entry = {.size = sizeof(entry), .type = ENTRY_TOPIC_GONE}};
-    if (spool->failed)
-        return spool->failed;
+    if (partitions->journal->failed)
+        return partitions->journal->failed;
     if (!topic)
         return ERROR_NOT_FOUND;
-    if (!journal_fits(spool, sizeof(entry)))
+    if (!journal_fits(partitions->journal, sizeof(entry)))
         return ERROR_FULL;
-    struct partition *partitions = directory->partitions;
-    struct spool_watch *watches = NULL;
+    struct store_watch *watches = NULL;
     for (uint32_t i = 0; i < topic->partition_count; i++) {
-        forget_extents(&partitions[topic->partitions[i]]);
-        index_forget(spool, &partitions[topic->partitions[i]]);
-        partition_take_watches(&partitions[topic->partitions[i]], &watches);
+        struct partition *partition = &directory->partitions[topic->partitions[i]];
+        forget_extents(partition);
+        index_forget(partitions, partition);
+        partition_take_watches(partition, &watches);
     }
     entry.topic = topic->options.topic;
-    enum error error = journal_change(spool, &entry.entry, NULL, 0);
+    enum error error = partitions_change(partitions, &entry.entry, NULL, 0);
     if (!error)
-        journal_wait(spool, SPOOL_POWER_CUT, waiter);
+        journal_wait(partitions->journal, STORE_POWER_CUT, waiter);
     watches_call(&watches); // they see that it is gone
     return error;
 }

@@ -13,7 +13,7 @@
 #include "base/bytes/byteorder.h"
 #include "base/config/config.h"
 #include "dataplane/stream/worker/streams.h"
-#include "storage/log/spool.h"
+#include "storage/log/store.h"
 #include "tests/read_config.h"
 #include "tests/test.h"
 
@@ -67,7 +67,7 @@ static int teardown(void **state)
     return 0;
 }
 
-static void hang(void *context, const struct spool *spool)
+static void hang(void *context, const struct store *store)
 {
     struct subject *subject = context;
     sem_post(&subject->hangs);
@@ -144,9 +144,9 @@ static int ask_for_new_topic(struct subject *subject, char name)
     return fd;
 }
 
-static void count_topics(void *context, const struct spool *spool)
+static void count_topics(void *context, const struct store *store)
 {
-    *(uint32_t *)context = spool_topic_count(spool);
+    *(uint32_t *)context = partitions_topic_count(store->partitions);
 }
 
 // The address sanitizer reports an answer that reads the memory of its client.

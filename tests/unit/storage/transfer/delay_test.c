@@ -6,7 +6,7 @@
 
 #include "base/hash/random.h"
 #include "storage/kafka/broker.h"
-#include "storage/log/isolation.h"
+#include "storage/log/partitions/isolation.h"
 #include "storage/record/batch_builder.h"
 #include "storage/transfer/delay_record_priv.h"
 #include "storage/transfer/unpack_priv.h"
@@ -118,17 +118,18 @@ static uint64_t collect(struct subject *subject)
     struct small_log *log = &subject->rig.log;
     struct partition *partition = rig_partition(&subject->rig, "out", 0);
     struct unpacker unpacker = {.offset = 0};
-    while (unpacker.offset < spool_offsets(partition).next) {
-        struct spool_read read = {.done = small_log_read_ended};
+    while (unpacker.offset < partition_offsets(partition).next) {
+        struct store_read read = {.done = small_log_read_ended};
         struct record record;
         enum error error;
-        if (!spool_read(log->spool, partition, unpacker.offset, 65536, &read, &error))
+        if (!partition_read(log->store->partitions, partition, unpacker.offset, 65536, &read,
+                            &error))
             small_log_settle(log);
         assert_int_equal(error, ERROR_NONE);
         unpack_begin(&unpacker, read.pieces, read.count, unpacker.offset);
         while (!unpack_next(&unpacker, &record))
             note(subject, &record);
-        spool_read_end(&read);
+        partition_read_end(&read);
     }
     unpack_fini(&unpacker);
     return unpacker.offset;
@@ -163,7 +164,7 @@ static void records_in_any_order_arrive_once_and_on_time(void **state)
 static void a_long_delay_outlasts_retention_and_holds_no_other_record(void **state)
 {
     struct subject *subject = *state;
-    const struct spool_topic brief = {.retention_ms = 1, .retention_bytes = 1};
+    const struct store_topic brief = {.retention_ms = 1, .retention_bytes = 1};
     rig_topic(&subject->rig, "t", 1, &brief);
     produce(subject, 0, 1, 30 * 24 * HOUR_MS, 0);
     for (uint32_t i = 0; i < 100; i++)
@@ -171,9 +172,9 @@ static void a_long_delay_outlasts_retention_and_holds_no_other_record(void **sta
     subject->rig.now_ms += 10;
     run_for(subject, 3000);
     assert_int_equal(status_of(subject).counts.lag, 1);
-    uint64_t bytes = spool_offsets(rig_partition(&subject->rig, "t", 0)).bytes;
+    uint64_t bytes = partition_offsets(rig_partition(&subject->rig, "t", 0)).bytes;
     for (uint32_t level = 0; level < DELAY_LEVELS; level++)
-        bytes += spool_offsets(rig_partition(&subject->rig, BROKER_DELAY_TOPIC, level)).bytes;
+        bytes += partition_offsets(rig_partition(&subject->rig, BROKER_DELAY_TOPIC, level)).bytes;
     assert_in_range(bytes, 1, 4096);
     rig_reload(&subject->rig, ""); // what is pending does not need the configuration
     rig_restart(&subject->rig);
@@ -199,8 +200,8 @@ static void power_failures_lose_nothing(void **state)
             rig->now_ms += 7;
             transfer_turn(rig->transfer, rig->now_ms);
             if (transfer_hold(rig->transfer))
-                spool_retain(rig->log.spool, rig->now_ms);
-            spool_submit(rig->log.spool);
+                cleaner_retain(rig->log.store->cleaner, rig->now_ms);
+            store_submit(rig->log.store);
             disk_step(rig->log.disk);
         }
         rig_crash(rig);
@@ -218,8 +219,8 @@ static void a_missing_target_is_created_and_partitions_are_folded(void **state)
     for (uint32_t i = 0; i < 3; i++)
         produce(subject, i, 10 + i, 0, 500);
     run_for(subject, 1000);
-    assert_int_equal(spool_offsets(rig_partition(&subject->rig, "out", 0)).next, 10 + 12);
-    assert_int_equal(spool_offsets(rig_partition(&subject->rig, "out", 1)).next, 11);
+    assert_int_equal(partition_offsets(rig_partition(&subject->rig, "out", 0)).next, 10 + 12);
+    assert_int_equal(partition_offsets(rig_partition(&subject->rig, "out", 1)).next, 11);
 }
 
 static void a_target_that_was_removed_and_deleted_stays_deleted(void **state)
@@ -251,7 +252,7 @@ static void configured_topics_exist_before_the_first_record(void **state)
 static void an_undeliverable_record_waits_and_blocks_nothing(void **state)
 {
     struct subject *subject = *state;
-    const struct spool_topic compacted = {
+    const struct store_topic compacted = {
         .compacted = true, .retention_ms = UINT64_MAX, .retention_bytes = UINT64_MAX};
     produce(subject, 0, 10, 500, 0);
     rig_topic(&subject->rig, "out", 1, &compacted);
@@ -288,7 +289,7 @@ static void pending_records_cannot_block_the_log(void **state)
 {
     static uint8_t value[50000];
     struct subject *subject = *state;
-    const struct spool_topic brief = {.retention_ms = 1, .retention_bytes = 1};
+    const struct store_topic brief = {.retention_ms = 1, .retention_bytes = 1};
     struct made_record made;
     char text[24];
     rig_topic(&subject->rig, "t", 1, &brief);
@@ -312,7 +313,7 @@ static void a_compressed_backlog_cannot_block_the_log(void **state)
 {
     static uint8_t value[50000];
     struct subject *subject = *state;
-    const struct spool_topic brief = {.retention_ms = 1, .retention_bytes = 1};
+    const struct store_topic brief = {.retention_ms = 1, .retention_bytes = 1};
     const uint64_t count = 3 * DISK_SIZE / 2 / sizeof(value);
     struct made_record made;
     char text[24];
@@ -337,7 +338,7 @@ static const struct delay_query everything = {.until_ms = UINT64_MAX, .limit = 1
 // The disk completes at most one operation, and none that the turn has caused.
 static void step(struct rig *rig, uint64_t duration_ms)
 {
-    spool_submit(rig->log.spool);
+    store_submit(rig->log.store);
     disk_step(rig->log.disk);
     rig->now_ms += duration_ms;
     transfer_turn(rig->transfer, rig->now_ms);
@@ -446,7 +447,7 @@ static void an_open_transaction_holds_only_its_own_target_and_counts_as_pending(
     struct record record = with_header(&made, "0");
     rig_topic(rig, "held", 1, NULL);
     rig_reload(rig, "delay-topics: [{topic: t, target: out}, {topic: held, target: other}]");
-    assert_false(isolation_open(rig->log.spool, rig_partition(rig, "held", 0), 0));
+    assert_false(isolation_open(rig->log.store->partitions, rig_partition(rig, "held", 0), 0));
     assert_false(rig_append(rig, "held", 0, &record, 1, COMPRESSION_NONE));
     run_for(subject, 300);
     assert_true(transfer_delay_space(rig->transfer).bytes >= sizeof(made.value));
@@ -481,9 +482,9 @@ static void pending_records_keep_to_their_share_of_the_log(void **state)
     struct made_record made;
     char text[24];
     rig_reload(rig, "max-delayed-percent: 20, " KEYS);
-    rig_topic(rig, "t", 1, &(struct spool_topic){.retention_ms = 1, .retention_bytes = 1});
+    rig_topic(rig, "t", 1, &(struct store_topic){.retention_ms = 1, .retention_bytes = 1});
     snprintf(text, sizeof(text), "%llu", rig->now_ms + 1000 * HOUR_MS);
-    uint64_t limit = spool_space(rig->log.spool).bytes / 5;
+    uint64_t limit = space_usage(rig->log.store->cleaner).bytes / 5;
     for (enum compression how = COMPRESSION_NONE; how <= COMPRESSION_GZIP; how++) {
         uint64_t count = 0;
         for (; !transfer_delay_check_space(rig->transfer) && count < 300; count++) {
@@ -499,7 +500,7 @@ static void pending_records_keep_to_their_share_of_the_log(void **state)
         assert_int_equal(drop(subject, 0, UINT64_MAX), count);
         run_for(subject, 1000);
         assert_null(transfer_delay_check_space(rig->transfer));
-        assert_true(spool_space(rig->log.spool).used_bytes < limit / 4);
+        assert_true(space_usage(rig->log.store->cleaner).used_bytes < limit / 4);
     }
 }
 
@@ -508,7 +509,7 @@ static void a_removed_delay_topic_delivers_what_it_accepted(void **state)
     struct subject *subject = *state;
     struct rig *rig = &subject->rig;
     run_for(subject, 200);
-    rig_topic(rig, "t", 2, &(struct spool_topic){.retention_ms = 1, .retention_bytes = 1});
+    rig_topic(rig, "t", 2, &(struct store_topic){.retention_ms = 1, .retention_bytes = 1});
     produce(subject, 0, BATCH, 0, 1000);
     produce(subject, 1, BATCH, 0, 1000); // the partition has no lane yet
     rig_reload(rig, "");
@@ -519,7 +520,7 @@ static void a_removed_delay_topic_delivers_what_it_accepted(void **state)
     run_for(subject, 2000);
     assert_delivered(subject, 2 * DELAY_TICK_MS);
     assert_int_equal(subject->duplicates, 0);
-    assert_int_equal(spool_offsets(rig_partition(rig, "t", 0)).bytes, 0); // the hold has ended
+    assert_int_equal(partition_offsets(rig_partition(rig, "t", 0)).bytes, 0); // the hold has ended
 }
 
 // The producer gets its acknowledgement after the reload.
@@ -527,7 +528,7 @@ static void a_removed_delay_topic_delivers_a_batch_that_was_not_yet_durable(void
 {
     struct subject *subject = *state;
     struct rig *rig = &subject->rig;
-    struct spool_append append = {.done = small_log_appended};
+    struct store_append append = {.done = small_log_appended};
     struct batch batch = batch_new((int64_t)rig->now_ms);
     struct batch_builder builder;
     struct span bytes;
@@ -538,7 +539,7 @@ static void a_removed_delay_topic_delivers_a_batch_that_was_not_yet_durable(void
     assert_false(small_log_start_append(&rig->log, rig_partition(rig, "t", 0), bytes, &append));
     rig_reload(rig, "");
     run_for(subject, 200);
-    assert_int_equal(spool_offsets(rig_partition(rig, "out", 0)).next, 1);
+    assert_int_equal(partition_offsets(rig_partition(rig, "out", 0)).next, 1);
 }
 
 static void a_delay_topic_that_comes_back_continues(void **state)
@@ -606,7 +607,7 @@ static void the_broker_is_told_which_records_to_refuse(void **state)
     record = with_header(&made, "253402300799999"); // the end of the year 9999
     assert_null(transfer_delay_check(transfer, "out", &record));
     assert_null(transfer_delay_check(transfer, "out", &(struct record){.header_count = 0}));
-    rig_topic(&subject->rig, "out", 1, &(struct spool_topic){.batch_size_max = 100});
+    rig_topic(&subject->rig, "out", 1, &(struct store_topic){.batch_size_max = 100});
     assert_non_null(transfer_delay_check(transfer, "out", &record));
     record.value = span_of(large, sizeof(large));
     assert_non_null(transfer_delay_check(transfer, "missing", &record));

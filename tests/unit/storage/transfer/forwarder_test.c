@@ -343,7 +343,7 @@ static void deleted_records_are_not_sent_when_the_target_returns(void **state)
     set_down(subject, true);
     forward(subject, "topics: [t]");
     for (uint32_t round = 0; round < 2; round++) {
-        struct spool_waiter waiter = {.done = small_log_changed};
+        struct store_waiter waiter = {.done = small_log_changed};
         produce(subject, "t", 0, 1);
         RUN_UNTIL(subject, has_error(subject, "Connection refused"));
         if (round == 0) {
@@ -353,8 +353,8 @@ static void deleted_records_are_not_sent_when_the_target_returns(void **state)
                 turn(subject);
             continue;
         }
-        assert_false(
-            spool_forget_before(rig->log.spool, rig_partition(rig, "t", 0), BATCH, &waiter));
+        assert_false(partition_forget_before(rig->log.store->partitions, rig_partition(rig, "t", 0),
+                                             BATCH, &waiter));
         RUN_UNTIL(subject, status_of(subject).counts.lost == BATCH);
     }
     set_down(subject, false);
@@ -423,7 +423,7 @@ static void partitions_of_a_broker_that_is_down_delay_no_others(void **state)
 static void retention_waits_for_a_target_that_is_down(void **state)
 {
     struct subject *subject = *state;
-    const struct spool_topic brief = {.retention_ms = 1, .retention_bytes = 1};
+    const struct store_topic brief = {.retention_ms = 1, .retention_bytes = 1};
     rig_topic(&subject->rig, "t", 1, &brief);
     set_down(subject, true);
     forward(subject, "topics: [t]");
@@ -436,7 +436,7 @@ static void retention_waits_for_a_target_that_is_down(void **state)
     assert_int_equal(status_of(subject).counts.lag, subject->produced[0]);
     assert_int_equal(status_of(subject).counts.failing, 1);
     set_down(subject, false);
-    RUN_UNTIL(subject, spool_offsets(rig_partition(&subject->rig, "t", 0)).bytes == 0);
+    RUN_UNTIL(subject, partition_offsets(rig_partition(&subject->rig, "t", 0)).bytes == 0);
     assert_int_equal(assert_forwarded(subject, "t", 0, 1), 0);
     assert_null(status_of(subject).error);
     produce(subject, "t", 0, 0);
@@ -445,7 +445,7 @@ static void retention_waits_for_a_target_that_is_down(void **state)
 static void compaction_waits_too(void **state)
 {
     struct subject *subject = *state;
-    const struct spool_topic compacted = {
+    const struct store_topic compacted = {
         .compacted = true, .retention_ms = UINT64_MAX, .retention_bytes = UINT64_MAX};
     rig_topic(&subject->rig, "t", 1, &compacted);
     set_down(subject, true);
@@ -455,13 +455,13 @@ static void compaction_waits_too(void **state)
     set_down(subject, false);
     drain(subject);
     assert_forwarded(subject, "t", 0, 1);
-    RUN_UNTIL(subject, spool_figures(subject->rig.log.spool)->compacted > 0);
+    RUN_UNTIL(subject, store_figures(subject->rig.log.store)->compacted > 0);
 }
 
 static void without_the_hold_deleted_records_are_counted(void **state)
 {
     struct subject *subject = *state;
-    const struct spool_topic brief = {.retention_ms = UINT64_MAX, .retention_bytes = 1};
+    const struct store_topic brief = {.retention_ms = UINT64_MAX, .retention_bytes = 1};
     rig_topic(&subject->rig, "t", 1, &brief);
     set_down(subject, true);
     forward(subject, "topics: [t], hold-retention: off");

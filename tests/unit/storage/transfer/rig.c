@@ -26,7 +26,7 @@ static void ignore_wake(void *context)
 static void start(struct rig *rig)
 {
     assert_int_equal(
-        transfer_create(rig->log.spool, make_plan(rig), ignore_wake, NULL, &rig->transfer),
+        transfer_create(rig->log.store, make_plan(rig), ignore_wake, NULL, &rig->transfer),
         ERROR_NONE);
 }
 
@@ -73,7 +73,7 @@ void rig_crash(struct rig *rig)
 }
 
 void rig_topic(struct rig *rig, const char *name, uint32_t partitions,
-               const struct spool_topic *options)
+               const struct store_topic *options)
 {
     assert_int_equal(
         small_log_put_topic(&rig->log, name, partitions, options ? *options : small_log_forever),
@@ -87,7 +87,7 @@ void rig_delete_topic(struct rig *rig, const char *name)
 
 struct partition *rig_partition(const struct rig *rig, const char *topic, uint32_t index)
 {
-    return spool_partition(rig->log.spool, span_of_string(topic), index);
+    return partitions_find(rig->log.store->partitions, span_of_string(topic), index);
 }
 
 enum error rig_append(struct rig *rig, const char *topic, uint32_t index, struct record *records,
@@ -96,7 +96,7 @@ enum error rig_append(struct rig *rig, const char *topic, uint32_t index, struct
     static uint8_t memory[2U << 20], packed[4U << 20]; // compression makes more fit into a batch
     struct small_log *log = &rig->log;
     struct batch batch = batch_new(records[0].timestamp_ms);
-    struct spool_append append = {.done = small_log_appended};
+    struct store_append append = {.done = small_log_appended};
     struct batch_builder builder;
     struct span bytes;
     batch_builder_init(&builder, &batch, memory, sizeof(memory));
@@ -118,10 +118,10 @@ uint64_t rig_turn(struct rig *rig)
     uint64_t next_ms = transfer_is_active(rig->transfer) ? transfer_turn(rig->transfer, rig->now_ms)
                                                          : rig->now_ms + 1000;
     if (transfer_hold(rig->transfer)) {
-        spool_retain(rig->log.spool, rig->now_ms);
-        spool_compact(rig->log.spool, rig->now_ms, 256u << 10);
+        cleaner_retain(rig->log.store->cleaner, rig->now_ms);
+        cleaner_compact(rig->log.store->cleaner, rig->now_ms, 256u << 10);
     }
-    spool_submit(rig->log.spool);
+    store_submit(rig->log.store);
     if (rig->log.disk->waiting_count > 0)
         next_ms = rig->now_ms; // a completion wakes the real loop
     small_log_settle(&rig->log);

@@ -26,7 +26,7 @@ void rig_crash(struct rig *rig);
 
 // Creates or changes a topic. With NULL options it has no retention limit.
 void rig_topic(struct rig *rig, const char *name, uint32_t partitions,
-               const struct spool_topic *options);
+               const struct store_topic *options);
 void rig_delete_topic(struct rig *rig, const char *name);
 struct partition *rig_partition(const struct rig *rig, const char *topic, uint32_t index);
 

@@ -292,7 +292,7 @@ static void the_last_lines_get_to_their_topic(void **state)
     char why[ERRBUF_SIZE];
     const struct config_access_log config = {.topic = "t", .format = json};
     small_log_open(&log, 8u << 20, &small_log_forever);
-    assert_int_equal(feed_create(log.spool, woken, NULL, &ending.feed), ERROR_NONE);
+    assert_int_equal(feed_create(log.store, woken, NULL, &ending.feed), ERROR_NONE);
     assert_int_equal(access_file_open(&config, ending.feed, -1, &file, why), ERROR_NONE);
     access_log_direct(subject->log, file);
     put(subject, span_of("/a", 2));
@@ -308,7 +308,7 @@ static void the_last_lines_get_to_their_topic(void **state)
     pthread_join(thread, NULL);
     assert_true(ending.had_all);
     assert_int_equal(subject->thread.log_lost, 0);
-    assert_int_equal(spool_offsets(small_log_partition(&log)).next, 2);
+    assert_int_equal(partition_offsets(small_log_partition(&log)).next, 2);
     small_log_close(&log);
     feed_destroy(ending.feed);
 }

@@ -19,7 +19,7 @@ static int setup(void **state)
 {
     static struct subject subject;
     small_log_open(&subject.log, DISK_SIZE, &small_log_forever);
-    assert_int_equal(feed_create(subject.log.spool, woken, NULL, &subject.feed), ERROR_NONE);
+    assert_int_equal(feed_create(subject.log.store, woken, NULL, &subject.feed), ERROR_NONE);
     assert_int_equal(access_topic_open(subject.feed, "t", &subject.topic), ERROR_NONE);
     *state = &subject;
     return 0;
@@ -49,7 +49,7 @@ static void a_line_is_a_record(void **state)
     assert_int_equal(access_topic_flush(subject->topic), 0);
     run_log(subject);
 
-    struct spool_read read = {.count = 0};
+    struct store_read read = {.count = 0};
     static uint8_t room[4096];
     struct batch batch;
     struct record_reader reader;
@@ -69,7 +69,7 @@ static void a_line_is_a_record(void **state)
         assert_memory_equal(record.value.data, lines[i], record.value.size);
     }
     assert_int_equal(record_next(&reader, &record), ERROR_EMPTY);
-    spool_read_end(&read);
+    partition_read_end(&read);
 }
 
 static void lines_gather_while_the_log_is_busy(void **state)
@@ -86,7 +86,7 @@ static void lines_gather_while_the_log_is_busy(void **state)
     run_log(subject);
     assert_int_equal(access_topic_flush(subject->topic), 0);
     run_log(subject);
-    assert_int_equal(spool_offsets(small_log_partition(&subject->log)).next, added);
+    assert_int_equal(partition_offsets(small_log_partition(&subject->log)).next, added);
 }
 
 int main(void)

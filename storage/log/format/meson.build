@@ -1,0 +1,5 @@
+store_sources += files(
+  'frame.c',
+  'layout.c',
+  'scan.c',
+)

@@ -1,0 +1,16 @@
+store_sources += files(
+  'admit.c',
+  'aging.c',
+  'compact.c',
+  'compact_due.c',
+  'compact_merge.c',
+  'compact_progress.c',
+  'erase.c',
+  'keys.c',
+  'retain.c',
+  'rewrite.c',
+  'roll.c',
+  'scrub.c',
+  'space.c',
+  'verify.c',
+)
