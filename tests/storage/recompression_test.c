@@ -1,4 +1,4 @@
-// Compaction of a batch that compresses worse without its deleted record.
+// Compaction of batches that grow: by a delete horizon, or because they compress worse.
 #include <string.h>
 
 #include "storage/log/maintenance/cleaner.h"
@@ -72,7 +72,8 @@ static void compact_later(void)
         assert_true(!cleaner_compact(rig.store->cleaner, now_ms, 60000) || i < 300);
 }
 
-// Returns the number of values and tombstones of a key. "" counts the records without a key.
+// Returns the number of values and tombstones of a key. "" counts the records without a key, and
+// NULL counts all.
 static uint32_t count_records(const char *key)
 {
     uint32_t count = 0;
@@ -87,7 +88,7 @@ static uint32_t count_records(const char *key)
         assert_int_equal(batch_read(&cursor, &batch), BATCH_OK);
         assert_false(record_reader_init(&reader, &batch, rig.compressor, raw, sizeof(raw)));
         while (!record_next(&reader, &record))
-            count += span_equal(record.key, span_of_string(key));
+            count += !key || span_equal(record.key, span_of_string(key));
         offset = (uint64_t)batch_next_offset(&batch);
         partition_read_end(&read);
     }
@@ -272,14 +273,14 @@ static void a_full_log_gets_the_high_level_of_its_producer(void **state)
     }
 }
 
-static void append_keys(uint32_t count)
+static void append_keys(uint32_t count, const uint8_t *value)
 {
     static uint32_t keys[1000];
     static struct record records[COUNT_OF(keys)];
     for (uint32_t first = 0; first < count; first += COUNT_OF(keys)) {
         for (uint32_t i = 0; i < COUNT_OF(keys); i++) {
             keys[i] = first + i;
-            records[i] = record_of("", noise, 1);
+            records[i] = record_of("", value, value != NULL);
             records[i].key = span_of(&keys[i], sizeof(keys[i]));
         }
         small_log_append(&rig, records, COUNT_OF(records), COMPRESSION_NONE);
@@ -290,7 +291,7 @@ static void delete_from_full_segment(uint32_t growth, uint32_t later_keys)
 {
     open_with_batch(growth);
     fill_segment_and_delete();
-    append_keys(later_keys);
+    append_keys(later_keys, noise);
     keep_log_full();
     for (uint32_t pass = 0; pass < 12; pass++) {
         compact_later();
@@ -313,11 +314,56 @@ static void a_tombstone_stays_as_long_as_its_value(void **state)
     delete_from_full_segment(9000, 60000);  // more keys than one pass can learn
 }
 
+// Compacts until the disk has ended `steps` operations. Returns true if compaction ended first.
+static bool compact_for(uint32_t steps)
+{
+    while (steps > 0) {
+        bool has_work = cleaner_compact(rig.store->cleaner, now_ms, 60000);
+        store_submit(rig.store);
+        if (disk_step(rig.disk))
+            steps--;
+        else if (!has_work)
+            return true;
+    }
+    return false;
+}
+
+// The delete horizons of a segment of tombstones do not fit into it.
+static void a_split_survives_a_power_cut_at_every_step(void **state)
+{
+    enum {
+        TOMBSTONES = 20000
+    };
+    uint32_t cuts[2] = {0}; // before and after the split was durable
+    for (bool has_ended = false; !has_ended;) {
+        open_log();
+        append_keys(TOMBSTONES, NULL);
+        partition_roll(rig.store->cleaner, small_log_partition(&rig));
+        append(record_of("other", noise, 1));
+        assert_int_equal(small_log_partition(&rig)->segment_count, 2);
+        uint32_t free_count = space_free(rig.store->cleaner);
+        has_ended = compact_for(cuts[0] + cuts[1]);
+        small_log_restart(&rig, true);
+        uint32_t added = small_log_partition(&rig)->segment_count - 2;
+        assert_in_range(added, has_ended, 1);
+        cuts[added]++;
+        assert_int_equal(space_free(rig.store->cleaner), free_count - added);
+        assert_int_equal(count_records(NULL), TOMBSTONES + 1);
+        assert_true(compact_for(1000));
+        assert_int_equal(small_log_partition(&rig)->segment_count, 3);
+        assert_int_equal(count_records(NULL), TOMBSTONES + 1);
+        assert_int_equal(small_log_verify(&rig)->rot_count, 0);
+        small_log_close(&rig);
+    }
+    assert_true(cuts[0] > 1 && cuts[1] > 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_batch_grows_where_its_segment_has_room),
         cmocka_unit_test(full_segments_spill_and_are_packed),
+        cmocka_unit_test(a_split_survives_a_power_cut_at_every_step),
         cmocka_unit_test(spills_take_no_reserved_segment),
         cmocka_unit_test(a_contradictory_spill_changes_nothing),
         cmocka_unit_test(a_large_incompressible_batch_is_rewritten),

@@ -159,7 +159,7 @@ static void begin_merge(struct cleaner *cleaner)
     merge->whole_changed = merge->changed = merge->previous.used > 0;
     merge->first_offset =
         MAX(segment_of(cleaner, first)->first_offset, merge->previous.next_offset);
-    merge->is_dry_run = !merge->changed && compaction->rewrite.mode != REWRITE_NO_HORIZONS;
+    merge->is_dry_run = !merge->changed;
     merge->kept_tombstones = compaction->rewrite.keeps_tombstones;
     merge_begin_segment(compaction, merge->first_offset);
 }
@@ -408,8 +408,7 @@ static bool split_batch(struct cleaner *cleaner, const struct batch *batch, size
     struct rewrite *rewrite = &compaction->rewrite;
     uint32_t room = segment_room(cleaner->directory) - compaction->merge.grown.used;
     uint64_t from = MAX(compaction->offset, (uint64_t)batch->base_offset);
-    bool continues =
-        compaction->merge.count > 0 ? compaction->packs : rewrite->mode == REWRITE_NO_HORIZONS;
+    bool continues = compaction->merge.count > 0 ? compaction->packs : merge_may_spill(cleaner);
     if (!continues || compaction->in_place || room < DEVICE_BLOCK)
         return false;
     for (uint64_t count = ((uint64_t)batch_next_offset(batch) - from) * room / size; count > 0;
@@ -432,13 +431,13 @@ static bool split_batch(struct cleaner *cleaner, const struct batch *batch, size
 }
 
 // Ends a merge whose next batch cannot be written. If not even one old segment fits, the merge
-// spills or is repeated in the next mode: see replace_some().
+// spills or is repeated: see replace_some().
 static void overflow(struct cleaner *cleaner)
 {
     struct compaction *compaction = &cleaner->compaction;
     compaction->merge.overflows = compaction->full = true;
     if (compaction->in_place ||
-        (compaction->rewrite.mode == REWRITE_SMALLEST && compaction->merge.previous.used == 0))
+        (compaction->rewrite.is_tight && compaction->merge.previous.used == 0))
         end_early(cleaner);
 }
 
@@ -580,19 +579,12 @@ static bool is_known_to_change(const struct compaction *compaction)
            (merge->count == 0 && merge->changed && compaction->partition->tried_offset == 0);
 }
 
-// Starts the merge again, unless all of its output is still in memory.
-static void end_dry_run(struct cleaner *cleaner)
+static void restart_writing(struct cleaner *cleaner)
 {
     struct compaction *compaction = &cleaner->compaction;
-    struct merge *merge = &compaction->merge;
-    if (merge->output_from == 0) {
-        merge->is_dry_run = false;
-        return write_copy(cleaner);
-    }
-    extent_release(merge->output);
-    compaction->rewrite.keeps_tombstones = merge->kept_tombstones;
+    compaction->rewrite.keeps_tombstones = compaction->merge.kept_tombstones;
     rewind_merge(cleaner);
-    merge->is_dry_run = false;
+    compaction->merge.is_dry_run = false;
 }
 
 static void copied(struct store_read *read, enum error error)
@@ -631,8 +623,13 @@ static void copied(struct store_read *read, enum error error)
     while (!compaction->full && compaction->offset >= merge->end_offset)
         end_old(cleaner);
     partition_read_end(read);
-    if (merge->is_dry_run && is_known_to_change(compaction))
-        return end_dry_run(cleaner);
+    if (merge->is_dry_run && is_known_to_change(compaction)) {
+        if (merge->output_from > 0) { // some of its output has left memory
+            extent_release(merge->output);
+            return restart_writing(cleaner);
+        }
+        merge->is_dry_run = false;
+    }
     write_copy(cleaner);
 }
 
@@ -655,19 +652,18 @@ static void copy_some(struct cleaner *cleaner)
     read_some(cleaner, copied);
 }
 
-static void repeat_merge(struct cleaner *cleaner)
+// Deals with an old segment that has outgrown the new one.
+static void split_segment(struct cleaner *cleaner)
 {
     struct compaction *compaction = &cleaner->compaction;
     struct merge *merge = &compaction->merge;
-    bool is_full = space_available(cleaner, NULL) == 0;
-    if (compaction->rewrite.mode == REWRITE_SMALLEST) {
+    if (merge->grown.used > 0 && merge_may_spill(cleaner))
+        return merge->is_dry_run ? restart_writing(cleaner) : merge_spill(cleaner);
+    if (compaction->rewrite.is_tight) // the rest of a split batch may be larger than all of it
         merge->previous = (struct segment){.used = 0};
-    } else if (compaction->rewrite.mode == REWRITE_PLAIN && !is_full) {
-        compaction->rewrite.mode = REWRITE_NO_HORIZONS;
-    } else {
-        compaction->rewrite.mode = REWRITE_SMALLEST;
-        merge->lacking_count = is_full ? merge->spill_count + 1 : 0;
-    }
+    else
+        merge->lacking_count = space_available(cleaner, NULL) == 0 ? merge->spill_count + 1 : 0;
+    compaction->rewrite.is_tight = true;
     rewind_merge(cleaner);
 }
 
@@ -677,10 +673,8 @@ static void replace_some(struct cleaner *cleaner)
     struct merge *merge = &compaction->merge;
     if (!is_kept(cleaner))
         return end_pass(cleaner);
-    if (merge->grown.used > 0 && merge_may_spill(cleaner))
-        return merge_spill(cleaner);
     if (merge->count == 0)
-        return repeat_merge(cleaner);
+        return split_segment(cleaner);
     if (merge_has_effect(compaction)) {
         if (merge_includes_newest(compaction) && merge->whole.used == 0)
             return postpone_pass(cleaner); // corruption has taken the last batch
@@ -702,7 +696,7 @@ static void replace_some(struct cleaner *cleaner)
         return end_pass(cleaner); // the next pass has a segment to copy to
     if (compaction->offset >= compaction->end)
         return compaction->in_place ? postpone_pass(cleaner) : complete_pass(cleaner);
-    compaction->rewrite.mode = REWRITE_PLAIN;
+    compaction->rewrite.is_tight = false;
     begin_merge(cleaner);
 }
 

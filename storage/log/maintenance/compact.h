@@ -12,8 +12,9 @@
 // A merge begins as a dry run, which only reads. It starts again and writes once it is known to
 // change something, so a segment that stays as it is causes no write.
 //
-// A batch can grow when it is compressed again. If one old segment then needs several new ones, the
-// merge spills: it sets each full segment aside, and its one journal entry names them all.
+// A batch can grow by its delete horizon, or when it is compressed again. An old segment that no
+// longer fits is split: the merge spills each full segment, and its one journal entry names them
+// all. Without a segment to spill to, the merge is repeated tightly (rewrite.h).
 //
 // A pass skips a batch that it cannot read, or that has no space to grow. A deleted key would
 // return if its value stayed there and its tombstone expired. From then on, compaction therefore
@@ -51,8 +52,8 @@ struct merge {
     struct spill spills[FORMAT_SPILLS_MAX];
     struct index spill_indexes[FORMAT_SPILLS_MAX];
     uint32_t spill_count;
-    uint32_t lacking_count; // in REWRITE_SMALLEST: segments that it wanted for spills, or 0
-    struct extent *output;  // that is being written
+    uint32_t lacking_count;            // of a tight merge: segments that it wanted for spills, or 0
+    struct extent *output;             // that is being written
     uint32_t output_from, output_size; // bytes: where it goes in the segment, and what is in it
     uint32_t output_wanted;            // bytes of a batch that has outgrown the last output, or 0
     uint32_t residue_end;              // bytes: up to here, the new segment may hold other records

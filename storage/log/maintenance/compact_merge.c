@@ -27,8 +27,7 @@ void merge_begin_segment(struct compaction *compaction, uint64_t first_offset)
 bool merge_may_spill(const struct cleaner *cleaner)
 {
     const struct compaction *compaction = &cleaner->compaction;
-    return compaction->rewrite.mode == REWRITE_NO_HORIZONS && compaction->merge.count == 0 &&
-           compaction->merge.spill_count < FORMAT_SPILLS_MAX &&
+    return !compaction->rewrite.is_tight && compaction->merge.spill_count < FORMAT_SPILLS_MAX &&
            compaction->partition != offsets_partition(cleaner->partitions) &&
            space_available(cleaner, NULL) > 0;
 }

@@ -8,8 +8,7 @@ void compaction_note_skip(struct compaction *compaction)
     compaction->rewrite.keeps_tombstones = true;
     if (compaction->in_place)
         return; // such a pass never counts as complete
-    uint32_t lacking =
-        compaction->rewrite.mode == REWRITE_SMALLEST ? compaction->merge.lacking_count : 0;
+    uint32_t lacking = compaction->rewrite.is_tight ? compaction->merge.lacking_count : 0;
     if (lacking > 0 && (partition->lacking_count == 0 || lacking < partition->lacking_count))
         partition->lacking_count = lacking;
     if (!partition->has_skipped && partition->tried_offset == 0) {

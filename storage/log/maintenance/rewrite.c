@@ -109,7 +109,7 @@ static enum error copy(struct partitions *partitions, const struct rewrite *rewr
     if (!error)
         error =
             batch_builder_finish(&builder, codec, partitions->compressor, at + builder.size, bytes);
-    if (error || rewrite->mode != REWRITE_SMALLEST || bytes->size <= batch->bytes.size)
+    if (error || !rewrite->is_tight || bytes->size <= batch->bytes.size)
         return error;
     // Its producer may have compressed it better than we do. Snappy has no levels.
     if (builder.size <= STRONG_SIZE_MAX && codec != COMPRESSION_SNAPPY) {
@@ -134,7 +134,7 @@ static enum rewritten rewrite_records(struct partitions *partitions, struct rewr
                                          : rewrite->now_ms + rewrite->tombstone_ms;
     if (contents.tombstones && due_ms >= rewrite->now_ms)
         rewrite->due_ms = MIN(rewrite->due_ms, due_ms);
-    contents.tombstones &= rewrite->mode == REWRITE_PLAIN;
+    contents.tombstones &= !rewrite->is_tight;
     bool is_whole = split_header(rewrite, batch).last_offset_delta == batch->last_offset_delta;
     if (is_whole && contents.left_out == 0 && (!contents.tombstones || has_horizon(batch)))
         return REWRITTEN_SAME;

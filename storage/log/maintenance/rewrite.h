@@ -9,19 +9,13 @@ struct clock_history;
 struct extent;
 struct partitions;
 
-enum rewrite_mode {
-    REWRITE_PLAIN,
-    REWRITE_NO_HORIZONS, // a batch gets no new delete horizon, so only compression can make it grow
-    REWRITE_SMALLEST,    // also, a batch that grows gets a high compression level
-};
-
 // What is left out: records whose key is there again, and tombstones that were kept long enough.
 struct rewrite {
     const struct keys *keys;
     const struct clock_history *clock; // borrowed
-    enum rewrite_mode mode;
-    uint64_t until;          // an offset: tombstones behind it stay
-    uint64_t now_ms;         // since 1970
+    bool is_tight;   // no new delete horizons, and a high compression level for a batch that grows
+    uint64_t until;  // an offset: tombstones behind it stay
+    uint64_t now_ms; // since 1970
     uint64_t tombstone_ms;   // how long one is kept
     uint64_t retention_ms;   // older batches are left out as a whole; UINT64_MAX: none
     bool keeps_tombstones;   // all of them
