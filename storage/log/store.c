@@ -17,7 +17,6 @@ struct layers {
 
 static enum error format_device(struct store *store)
 {
-    store->journal->position = store->journal->needed = store->journal->layout.journal_size;
     directory_find_free(&store->partitions->directory);
     enum error error = superblocks_begin_format(store->journal->device);
     return error ? error : snapshots_make(store->journal);
@@ -151,6 +150,7 @@ void store_submit(struct store *store)
 
 void store_stop(struct store *store)
 {
-    store->journal->snapshots.is_wanted |= store->cleaner->follows_clock; // the downtime begins now
+    if (store->cleaner->follows_clock)
+        journal_request_snapshot(store->journal); // the downtime begins now
     journal_stop(store->journal);
 }

@@ -46,6 +46,7 @@ enum error journal_init(struct journal *journal, uint64_t memory)
         journal->groups[journal->group_count].room = room;
         group_empty(&journal->groups[journal->group_count++]);
     }
+    journal->position = journal->needed = journal->layout.journal_size; // unless it is recovered
     return pages_map(2 * journal->layout.snapshot_size, (void **)&journal->snapshots.memory);
 }
 

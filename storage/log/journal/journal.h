@@ -154,6 +154,17 @@ static inline void journal_await_release(struct journal *journal, uint64_t posit
     journal->flushing.freed = position;
 }
 
+// Makes the gathering group survive a power cut, although nobody may wait for it.
+static inline void journal_request_sync(struct journal *journal)
+{
+    journal_group(journal)->lasting = true;
+}
+
+static inline void journal_request_snapshot(struct journal *journal)
+{
+    journal->snapshots.is_wanted = true;
+}
+
 // flush.c
 
 // Records that the oldest frame in flight has been written.

@@ -117,8 +117,9 @@ void cleaner_follow_clock(struct cleaner *cleaner, uint64_t now_ms, uint64_t mon
     if (has_jumped)
         note_jump(cleaner, expected_ms, now_ms);
     // After a crash, the stored time is at most an hour old.
-    if (has_jumped || now_ms / AHEAD_MS_MAX != clock->time_ms / AHEAD_MS_MAX)
-        cleaner->journal->snapshots.is_wanted |= cleaner->directory->partition_count > 0;
+    if ((has_jumped || now_ms / AHEAD_MS_MAX != clock->time_ms / AHEAD_MS_MAX) &&
+        cleaner->directory->partition_count > 0)
+        journal_request_snapshot(cleaner->journal);
     clock->time_ms = now_ms;
     cleaner->followed_ms = monotonic_ms;
     cleaner->follows_clock = true;

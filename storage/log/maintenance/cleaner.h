@@ -67,12 +67,6 @@ void space_warn_if_overcommitted(const struct cleaner *cleaner);
 // does. It fills in the batch's max timestamp.
 enum error cleaner_admit(struct cleaner *cleaner, struct partition *partition, struct batch *batch);
 
-// retain.c
-
-// Returns true if retention would delete the partition's oldest segment, were it not held.
-bool retention_is_due(const struct cleaner *cleaner, const struct partition *partition,
-                      uint64_t now_ms);
-
 // roll.c
 
 static inline bool topic_limits_lag(const struct topic *topic)

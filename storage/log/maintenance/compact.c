@@ -2,9 +2,7 @@
 
 #include <string.h>
 
-#include "storage/log/maintenance/compact_due_priv.h"
-#include "storage/log/maintenance/compact_merge_priv.h"
-#include "storage/log/maintenance/compact_progress_priv.h"
+#include "storage/log/maintenance/compact_priv.h"
 #include "storage/log/partitions/isolation.h"
 
 #define KEYS_SHARE        16u        // of the log's memory: a part of so many

@@ -1,5 +1,5 @@
 // Decides when a partition gets a pass of compaction. The log's thread.
-#include "storage/log/maintenance/compact_due_priv.h"
+#include "storage/log/maintenance/compact_priv.h"
 
 #define DIRTY_PPM_DEFAULT 500000U
 #define PPM               1000000ULL

@@ -1,7 +1,6 @@
 // The new segments of a merge, and the journal entry that puts them in the place of the old ones.
 // The log's thread.
-#include "storage/log/maintenance/compact_merge_priv.h"
-#include "storage/log/maintenance/compact_progress_priv.h"
+#include "storage/log/maintenance/compact_priv.h"
 
 void merge_release_segments(struct cleaner *cleaner)
 {
@@ -142,7 +141,7 @@ bool merge_commit(struct cleaner *cleaner)
     enum error error =
         partitions_change(cleaner->partitions, &entry.merged.entry, merge->spills, spills_size);
     CHECK(!error);
-    journal_group(cleaner->journal)->lasting = true; // the old segments are reused only after that
+    journal_request_sync(cleaner->journal); // the old segments are reused only after that
     cleaner->journal->figures.compacted += before - MIN(partition->size, before);
     cleaner->journal->figures.merges++;
     while (merge->spill_count > 0)

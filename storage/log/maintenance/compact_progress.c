@@ -1,6 +1,6 @@
 // Records in a partition what a pass of compaction has done. The log's thread.
 #include "base/log.h"
-#include "storage/log/maintenance/compact_progress_priv.h"
+#include "storage/log/maintenance/compact_priv.h"
 
 void compaction_note_skip(struct compaction *compaction)
 {

@@ -86,7 +86,7 @@ static uint32_t choose_segment(struct cleaner *cleaner, uint64_t now_ms)
     }
     if (needs_snapshot && !cleaner->journal->snapshots.taken &&
         now_ms >= cleaner->eraser.snapshot_ms) {
-        cleaner->journal->snapshots.is_wanted = true;
+        journal_request_snapshot(cleaner->journal);
         cleaner->eraser.snapshot_ms = now_ms + SNAPSHOT_PAUSE_MS;
     }
     return best;

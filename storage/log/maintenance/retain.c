@@ -14,8 +14,9 @@ static bool has_expired(const struct cleaner *cleaner, const struct partition *p
            now_ms - time_ms > options->retention_ms;
 }
 
-bool retention_is_due(const struct cleaner *cleaner, const struct partition *partition,
-                      uint64_t now_ms)
+// Returns true if retention would delete the partition's oldest segment, were it not held.
+static bool retention_is_due(const struct cleaner *cleaner, const struct partition *partition,
+                             uint64_t now_ms)
 {
     const struct segment *oldest = &cleaner->directory->segments[partition_segment(partition, 0)];
     const struct entry_topic *options = &partition->topic->options;
@@ -79,7 +80,8 @@ static bool free_oldest(struct cleaner *cleaner, struct partition *partition)
     enum error error = partitions_change(cleaner->partitions, &entry.entry, NULL, 0);
     CHECK(!error);
     // A power cut must not bring back aborted batches whose ranges are forgotten by then.
-    journal_group(cleaner->journal)->lasting |= cleaner->partitions->aborted.count > 0;
+    if (cleaner->partitions->aborted.count > 0)
+        journal_request_sync(cleaner->journal);
     return true;
 }
 

@@ -5,7 +5,7 @@
 //
 // A closed segment occupies its full size however little it holds. A partition therefore rolls only
 // where that lets records go earlier, and never at the cost of filling the log.
-#include "storage/log/maintenance/compact_due_priv.h"
+#include "storage/log/maintenance/compact_priv.h"
 
 #define SEGMENT_MS_DEFAULT  (7ull * 24 * 3600 * 1000)
 #define ROLLS_PER_RETENTION 4u // more would barely shorten the life of a record

@@ -366,27 +366,19 @@ static enum error append_large(struct partitions *partitions, struct partition *
                                const struct batch *batch, struct extent *extent,
                                struct store_append *append)
 {
-    uint32_t size = (uint32_t)batch->bytes.size, whole = (uint32_t)round_up_u64(size, DEVICE_BLOCK);
+    uint32_t whole = (uint32_t)round_up_u64(batch->bytes.size, DEVICE_BLOCK);
     if (partition->open)
         run_close(partitions, partition);
     CHECK(whole <= extent_capacity(extent));
     list_at_end(partitions, partition, extent);
     enum error error = add_batch(partitions, partition, extent, batch, append);
     CHECK(!error);
-    uint8_t *memory = extent_memory(&partitions->arena, extent);
-    memset(memory + size, 0, whole - size);
-    struct device_write write = {
-        .offset = segment_offset(partitions->layout, extent->segment) + extent->at,
-        .memory = memory,
-        .size = whole,
-    };
     extent->partitions = partitions;
     bool is_ordered = partition == offsets_partition(partitions);
     extent->group = journal_begin_placing(partitions->journal, whole, is_ordered);
     extent->writing.done = is_ordered ? flush_placed : placed;
-    partitions->directory.segments[extent->segment].busy++;
     extent_use(extent);
-    device_write(partitions->device, &write, true, &extent->writing);
+    extent_write(partitions, extent, true);
     return ERROR_NONE;
 }
 

@@ -184,6 +184,9 @@ void slot_detach(struct store_slot *slot);
 
 // settle.c
 
+// Writes the extent to its segment, padded to whole blocks, and marks the segment as busy.
+void extent_write(struct partitions *partitions, struct extent *extent, bool is_awaited);
+
 // A partition's newest extent takes more from now on, or does not: then it is written.
 void run_open(struct partitions *partitions, struct extent *extent);
 void run_close(struct partitions *partitions, struct partition *partition);

@@ -108,8 +108,7 @@ static void doubt_times(struct partitions *partitions)
         const struct partition *partition = &directory->partitions[i];
         if (partition->segment_count == 0)
             continue;
-        uint32_t newest = partition_segment(partition, partition->segment_count - 1);
-        struct segment *segment = &directory->segments[newest];
+        struct segment *segment = directory_newest(directory, partition);
         segment->unsure = 1;
         segment->newest_ms = MAX(segment->newest_ms, now_ms);
     }
@@ -401,8 +400,7 @@ static void forget_indexes(struct directory *directory)
     for (uint32_t i = 0; i < directory->partition_max; i++) {
         const struct partition *partition = &directory->partitions[i];
         if (partition->segment_count > 0)
-            directory->segments[partition_segment(partition, partition->segment_count - 1)].mark =
-                segment_mark();
+            directory_newest(directory, partition)->mark = segment_mark();
     }
 }
 

@@ -41,23 +41,27 @@ void run_open(struct partitions *partitions, struct extent *extent)
         settling->unclosed = extent;
 }
 
-void run_close(struct partitions *partitions, struct partition *partition)
+void extent_write(struct partitions *partitions, struct extent *extent, bool is_awaited)
 {
-    struct extent *extent = partition->newest;
     uint8_t *memory = extent_memory(&partitions->arena, extent);
     uint32_t whole = (uint32_t)round_up_u64(extent->size, DEVICE_BLOCK);
-    CHECK(partition->open);
-    partition->open = false;
-    slot_evict(extent);
     memset(memory + extent->size, 0, whole - extent->size);
     struct device_write write = {
         .offset = segment_offset(partitions->layout, extent->segment) + extent->at,
         .memory = memory,
         .size = whole,
     };
-    extent->writing.done = run_written;
     partitions->directory.segments[extent->segment].busy++;
-    device_write(partitions->device, &write, false, &extent->writing);
+    device_write(partitions->device, &write, is_awaited, &extent->writing);
+}
+
+void run_close(struct partitions *partitions, struct partition *partition)
+{
+    CHECK(partition->open);
+    partition->open = false;
+    slot_evict(partition->newest);
+    partition->newest->writing.done = run_written;
+    extent_write(partitions, partition->newest, false);
 }
 
 static void flushed(struct device_operation *operation, enum error error)

@@ -252,7 +252,7 @@ enum error partition_forget_before(struct partitions *partitions, struct partiti
     if (!journal_fits(partitions->journal, sizeof(entry)))
         return ERROR_FULL;
     enum error error = partitions_change(partitions, &entry.entry, NULL, 0);
-    journal_group(partitions->journal)->lasting = true;
+    journal_request_sync(partitions->journal);
     if (!error && waiter)
         journal_wait(partitions->journal, STORE_POWER_CUT, waiter);
     return error;
