@@ -330,9 +330,9 @@ static void what_cannot_be_decompressed_keeps_no_memory(void **state)
 // However much memory the log has, and whatever a batch says of itself.
 static void records_are_decompressed_within_what_the_compressions_take(void **state)
 {
-    const struct store store = {.arena.pages = UINT32_MAX};
-    assert_true(largest_region(&store->partitions) <= COMPRESSION_BYTES_MAX);
-    assert_true(largest_region(&store->partitions) <= BATCH_BUILDER_SIZE_MAX);
+    const struct partitions partitions = {.arena.pages = UINT32_MAX};
+    assert_true(largest_region(&partitions) <= COMPRESSION_BYTES_MAX);
+    assert_true(largest_region(&partitions) <= BATCH_BUILDER_SIZE_MAX);
 }
 
 // All others wait meanwhile.

@@ -97,6 +97,11 @@ bool isolation_is_aborted(const struct partitions *partitions, const struct part
     return aborted_has(&partitions->aborted, &point);
 }
 
+uint64_t isolation_merges(const struct partitions *partitions)
+{
+    return partitions->journal->figures.merges;
+}
+
 // Returns the size of the batches at the start of `piece` that begin before `offset`.
 static size_t size_before(struct span piece, uint64_t offset)
 {

@@ -41,6 +41,9 @@ uint32_t isolation_find_obsolete(struct partitions *partitions, struct aborted_r
 bool isolation_is_aborted(const struct partitions *partitions, const struct partition *partition,
                           const struct batch *batch);
 
+// Returns a number that changes whenever compaction replaces segments.
+uint64_t isolation_merges(const struct partitions *partitions);
+
 // Cuts a read that has just ended at the last stable offset. If its records were deleted meanwhile,
 // nothing is left, because their aborted ranges may be gone too.
 void isolation_cut_read(struct store_read *read);
