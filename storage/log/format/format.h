@@ -21,6 +21,7 @@
 #include "base/bytes/span.h"
 #include "storage/device/device.h"
 #include "storage/log/format/api.h"
+#include "storage/log/format/producer.h"
 
 #define FORMAT_VERSION     4u
 #define FORMAT_VERSION_MIN 3u // older logs down to this format are converted when they are opened

@@ -42,8 +42,8 @@ struct store_waiter {
 // that group looks like a write that was cut short. For once a second.
 void journal_seal(struct journal *journal);
 
-bool journal_has_failed(
-    const struct journal *journal); // its disk did: nothing is appended any more
+// Returns true if the disk has failed: nothing is appended any more.
+bool journal_has_failed(const struct journal *journal);
 
 // Fails the log if its file was deleted or truncated. Call it once a second.
 void journal_check_device(struct journal *journal);

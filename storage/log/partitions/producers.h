@@ -17,7 +17,7 @@
 #include <stdint.h>
 
 #include "base/error.h"
-#include "storage/log/format/api.h"
+#include "storage/log/format/producer.h"
 
 #define PRODUCER_NONE UINT32_MAX
 
