@@ -325,6 +325,7 @@ void coordinator_destroy(struct coordinator *coordinator)
 {
     if (!coordinator)
         return;
+    timer_cancel(coordinator->broker->options.timers, &coordinator->timer);
     groups_destroy(coordinator->groups);
     while (coordinator->waiting) {
         struct storing *next = coordinator->waiting->next;
