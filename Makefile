@@ -85,7 +85,7 @@ bench:
 	@bench/run build-bench
 
 headline:
-	@tools/install-packages bench
+	@tools/install-packages bench kafka-test
 	@$(SET_UP_BENCH)
 	@ninja -C build-bench
 	@test -e build-portable/build.ninja || meson setup --buildtype=release -Db_ndebug=true \

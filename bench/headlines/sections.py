@@ -93,6 +93,13 @@ DISTANCE = {"tls": "New TLS connection, 1 KB", "new-h3": "New HTTP/3 connection,
             "upload-h2": "Upload of 5 MB, HTTP/2", "lossy-h3": "1 MB with 2 % loss, HTTP/3",
             "server": "Distant HTTP/2 server, 100 KB",
             "server-quiet": "Distant HTTP/2 server, 3 MB beside two quiet streams"}
+PRODUCERS = {name + "-tls" * tls + "-fsync" * fsync: label + ", TLS" * tls + ", fsync" * fsync
+             for name, label in (("small", "Small records"), ("large", "Large batches"))
+             for fsync in (False, True) for tls in (False, True)}
+CONSUMERS = {"tail": "Large batches and a consumer at the tail",
+             "catch-up": "Consumer that catches up from disk",
+             "catch-up-tls": "Consumer that catches up from disk, TLS"}
+KAFKA_HEADLINE = "Log records in batches of 256 KiB, without fsync, ms of CPU per GB"
 SITES = [site("10 % new flows", "tenth_new"), site("All new flows", "new")]
 FORWARDING = [("DSR", "direct", 1024), ("IPIP", "ipip", 1024), ("GRE", "gre", 1024),
               ("GUE", "gue", 1024), ("Static NAT", "static_nat", 1024), ("NAT", "nat", 512),
@@ -186,29 +193,30 @@ SECTIONS = {
         Step("macro/distance {build} --json={json} --rounds={rounds}", 5),
     ], {"Round trips": [Row(label, "", "round_trips", beside(f"distance_{row}", "nginx", "Caddy"))
                         for row, label in DISTANCE.items()]}),
-    "log": Section(["fio", "nats-server"], [
+    "log": Section(["fio"], [
         Step("macro/log {build} {directory} --json={json} --rounds={rounds} --seconds=2 --mib=1024 "
-             "--loads 1-MiB-survive-a-power-cut 1-KiB-1-producer-power-cut-p99 1-KiB-64-producers "
-             "64-KiB-16-producers"),
-        Step("macro/log-cpu {build} {directory} --json={json} --rounds={rounds}", 5),
+             "--loads 1-MiB-survive-a-power-cut 1-KiB-1-producer-power-cut-p99 simulated"),
     ], {"Storage": [
         Row("Flushed batches of 1 MiB", "MB/s", "value",
             beside("log_1-MiB-survive-a-power-cut", "fio"), higher_is_better=True),
         Row("p99 of one flushing writer", "µs", "value",
             beside("log_1-KiB-1-producer-power-cut-p99", "fio")),
-    ], "Broker": [
-        Row("1 KiB, 64 producers", "records/s", "value",
-            beside("log_1-KiB-64-producers-process-crash", "JetStream"), higher_is_better=True,
-            headline="Log records of 1 KiB from 64 producers, without fsync"),
-        Row("64 KiB, 16 producers", "MB/s", "value",
-            beside("log_64-KiB-16-producers-process-crash", "JetStream"), higher_is_better=True),
     ], "Batches of 16 KB on one core": [
-        Row("kafka-python, eight partitions", "ms of CPU per GB", "value", beside("log_plain")),
-        Row("The same with TLS", "ms of CPU per GB", "value", beside("log_tls")),
-        Row("A consumer that catches up from disk", "ms of CPU per GB", "value",
-            beside("log_catch_up")),
         Row("No sockets, simulated disk of 7 GB/s with syncs of 1 ms", "MB/s", "value",
             beside("log_simulated"), higher_is_better=True),
+    ]}),
+    "kafka": Section(["java"], [
+        Step("macro/kafka {build} {directory} --json={json} --rounds={rounds}"),
+    ], {"CPU time, ms per GB": [
+        *(Row(label, "", "ms/GB", beside(f"kafka_{row}", "Kafka"),
+              headline=KAFKA_HEADLINE if row == "large" else "")
+          for row, label in (PRODUCERS | CONSUMERS).items()),
+    ], "Producer's latency, ms": [
+        Row(f"{label}, p99", "", "p99_ms", beside(f"kafka_{row}", "Kafka"))
+        for row, label in PRODUCERS.items()
+    ], "Broker": [
+        Row("Peak resident memory", "MiB", "mib", beside("kafka_memory", "Kafka")),
+        Row("Time to serve again after SIGKILL", "s", "seconds", beside("kafka_restart", "Kafka")),
     ]}),
     "controlplane": Section(["etcd"], [
         Step("macro/controlplane {build} {directory} --json={json} --rounds={rounds} --seconds=9"),
