@@ -11,9 +11,8 @@ import apache  # type: ignore[import]
 from children import Child  # type: ignore[import]
 from lab import LabError  # type: ignore[import]
 
-from brokering.brokers import HOST, JVM_OPTIONS, PATIENCE_S, Broker
+from brokering.brokers import HOST, JVM_OPTIONS, PATIENCE_S, Broker  # type: ignore[import]
 
-RATE = 50_000  # records per second
 ENDED = "The tool has ended."  # from Tools.java
 
 
@@ -73,7 +72,7 @@ class Clients:
         output = self.run(*[self.consumer(topic, records, topic.name)] * tail, self.command(
             "ProducerPerformance", topic, records, load.settings, "--throughput", rate,
             "--payload-file", payload, "--warmup-records", records // 5))
-        found = re.search(r"steady state records sent, ([\d.]+) records/sec.* (\d+) ms 99th", output)
+        found = re.search(r"state records sent, ([\d.]+) records/sec.* (\d+) ms 99th", output)
         if not found or not re.search(f"(?m)^{records} records sent.* 99th", output):
             raise LabError(f"the producer has not sent {records} records: {output[-2000:]}")
         if tail:
