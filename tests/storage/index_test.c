@@ -322,7 +322,7 @@ static bool read_shared(struct small_log *log, uint64_t offset, uint32_t size,
     enum error error;
     read->done = small_log_read_ended;
     return partition_read_shared(log->store->partitions, small_log_partition(log), offset, size,
-                                 read, &error);
+                                 true, read, &error);
 }
 
 static void cold_reads_are_shared_and_read_ahead(void **state)

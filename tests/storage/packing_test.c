@@ -163,7 +163,7 @@ static void check_partition(uint32_t index, bool is_compacted)
         struct batch batch;
         enum error error;
         partition_read_shared(run.log.store->partitions, partition_at(index), offset, below(300000),
-                              &read, &error);
+                              true, &read, &error);
         small_log_settle(&run.log);
         EXPECT(read.count > 0);
         for (uint32_t i = 0; i < read.count; i++) {

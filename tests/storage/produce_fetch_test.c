@@ -370,6 +370,95 @@ static void a_fetch_without_memory_pauses_briefly(void **state)
     assert_in_range(rig->waited_ms, 10, WAIT_MS / 5);
 }
 
+struct backlog {
+    uint32_t partitions, value_size; // the values have up to this size, and at least half of it
+    int32_t partition_max;           // bytes in a response
+    uint32_t memory_mib;
+    uint32_t read_percent_max; // of the bytes on the disk
+};
+
+// Returns the batches in each partition, which are about 8 MB together.
+static int64_t produce_backlog(struct broker_rig *rig, const struct backlog *backlog)
+{
+    static const uint8_t value[SMALL_LOG_BATCH];
+    uint32_t batches = 11000000 / backlog->value_size / backlog->partitions;
+    rig_create(rig, "n", (int32_t)backlog->partitions, "durability=process-crash");
+    for (uint32_t i = 0; i < batches * backlog->partitions; i++) {
+        uint32_t size = backlog->value_size - i * 7919 % (backlog->value_size / 2);
+        struct span batch = small_log_batch(
+            &rig->log, (struct record){.value = span_of(value, size)}, COMPRESSION_NONE);
+        assert_false(rig_produce(rig, "n", (int32_t)(i % backlog->partitions), batch)->error_code);
+    }
+    fill(rig, "t", 0, 1); // flushes
+    return batches;
+}
+
+// Reads `batches` from each partition.
+static void catch_up(struct broker_rig *rig, const struct backlog *backlog, int64_t batches)
+{
+    struct kafka_fetch_request_partition partitions[32];
+    for (uint32_t i = 0; i < backlog->partitions; i++)
+        partitions[i] = (struct kafka_fetch_request_partition){.index = (int32_t)i,
+                                                               .max_bytes = backlog->partition_max};
+    for (int64_t left = batches * backlog->partitions; left > 0;) {
+        const struct kafka_fetch_response_partition *got =
+            fetch(rig, "n", (struct kafka_fetch_request){.max_bytes = 50 << 20}, partitions,
+                  backlog->partitions);
+        rig->fetch_cursor = rig->exchange.fetch_cursor;
+        int64_t before = left;
+        for (uint32_t i = 0; i < backlog->partitions; i++) {
+            struct cursor cursor = cursor_of(got[i].records.items[0]);
+            for (struct batch batch; batch_read(&cursor, &batch) == BATCH_OK; left--)
+                assert_int_equal(batch.base_offset, partitions[i].fetch_offset++);
+            assert_int_equal(cursor_left(&cursor), 0);
+        }
+        assert_true(left < before);
+    }
+}
+
+static void a_consumer_that_catches_up_reads_each_block_once(void **state)
+{
+    static const struct backlog cases[] = {
+        {1, 10000, 128 << 10, 32, 102},  // reads end inside batches
+        {1, 100000, 16 << 10, 32, 102},  // batches are larger than reads
+        {8, 100000, 128 << 10, 32, 102}, // partitions are at the same offsets
+        {8, 10000, 16 << 10, 32, 103},
+        {32, 10000, 128 << 10, 4, 106}, // the memory cannot hold a read for each partition
+        {16, 10000, 200 << 10, 4, 106},
+    };
+    for (const struct backlog *backlog = cases; backlog < cases + COUNT_OF(cases); backlog++) {
+        rig_teardown(state);
+        rig_setup(state);
+        struct broker_rig *rig = *state;
+        int64_t batches = produce_backlog(rig, backlog);
+        rig->log.memory_size = (uint64_t)backlog->memory_mib << 20;
+        rig_restart(rig);
+        uint64_t before = rig->log.disk->read_bytes, stored = 0;
+        catch_up(rig, backlog, batches);
+        for (uint32_t i = 0; i < backlog->partitions; i++)
+            stored += partition_offsets(
+                          partitions_find(rig->log.store->partitions, span_of_string("n"), i))
+                          .bytes;
+        assert_in_range(rig->log.disk->read_bytes - before, stored,
+                        stored * backlog->read_percent_max / 100);
+        assert_int_equal(store_figures(rig->log.store)->rotten, 0);
+    }
+}
+
+static void a_fetch_of_few_partitions_reads_ahead(void **state)
+{
+    struct broker_rig *rig = *state;
+    struct kafka_fetch_request_partition partition = {.max_bytes = 64 << 10};
+    fill(rig, "t", 0, 12);
+    restart_with_more_memory(rig);
+    uint64_t before = rig->log.disk->read_bytes;
+    for (int i = 0; i < 2; i++)
+        partition.fetch_offset += (int64_t)batches_of(
+            fetch(rig, "t", (struct kafka_fetch_request){.max_bytes = 1 << 20}, &partition, 1));
+    assert_int_equal(partition.fetch_offset, 6);
+    assert_true(rig->log.disk->read_bytes - before >= 9 * sizeof(filler));
+}
+
 int main(void)
 {
 #define WITH_RIG(test) cmocka_unit_test_setup_teardown(test, rig_setup, rig_teardown)
@@ -389,6 +478,8 @@ int main(void)
         WITH_RIG(a_response_fills_its_limit_and_no_more),
         WITH_RIG(every_partition_gets_its_turn),
         WITH_RIG(a_fetch_without_memory_pauses_briefly),
+        WITH_RIG(a_consumer_that_catches_up_reads_each_block_once),
+        WITH_RIG(a_fetch_of_few_partitions_reads_ahead),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

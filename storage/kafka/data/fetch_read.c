@@ -162,11 +162,14 @@ static bool read_next(struct fetch *fetch)
     part->last->part = part;
     part->last->read.done = read_done;
     report_offsets(part);
-    // Every read has the size of the partition's whole share, which sets the size of the
-    // read-ahead.
+    // A read that reads ahead has the size of the partition's whole share. Others take only what
+    // this response can send.
+    bool reads_ahead = partitions_can_read_ahead(store->partitions, fetch->backlogs,
+                                                 (uint32_t)MIN(limit_of(part), fetch->bytes_max));
     uint32_t size = (uint32_t)MIN(limit_of(part), part->bytes + left);
+    size -= reads_ahead ? 0 : part->bytes;
     enum error error;
-    if (partition_read_shared(store->partitions, part->partition, part->offset, size,
+    if (partition_read_shared(store->partitions, part->partition, part->offset, size, reads_ahead,
                               &part->last->read, &error)) {
         end_read(part, error);
     } else {

@@ -152,6 +152,14 @@ struct store_watch {
 void partition_watch(struct partition *partition, struct store_watch *watch);
 void partition_unwatch(struct store_watch *watch);
 
+// The blocks of the last disk read. They mostly end inside a batch, so the next read copies its
+// first blocks from here. Nothing holds the memory.
+struct loaded_blocks {
+    const uint8_t *memory;
+    uint32_t from, until; // bytes from the segment's start
+    uint64_t expiry;      // see extent_expiry()
+};
+
 struct store_read {
     void (*done)(struct store_read *read, enum error error);
     struct span pieces[STORE_PIECES]; // whole batches; the first has the offset that was asked for
@@ -160,6 +168,7 @@ struct store_read {
     struct extent *extents[STORE_PIECES];
     struct device_operation operation;
     struct salvage salvage;
+    struct loaded_blocks loaded;
     struct store_read *next; // that waits for the same shared read
     struct partitions *partitions;
     struct partition *partition;
@@ -170,7 +179,7 @@ struct store_read {
     uint32_t from;             // bytes: where the read under way begins
     uint32_t reach;            // bytes from `at` within which what is wanted begins
     uint64_t time_ms;          // what is older is not wanted
-    bool under_way, cut, unsought, sought, rotten;
+    bool under_way, cut, unsought, sought, rotten, reads_ahead;
 };
 
 // Reads batches from `offset` on, of `size_max` bytes together, but at least one. True: `pieces`
@@ -187,11 +196,15 @@ void partition_read_limit(struct store_read *read, uint32_t size_max);
 uint32_t partition_bytes_after(struct partitions *partitions, const struct partition *partition,
                                uint64_t offset, uint32_t max);
 
-// Like partition_read(), but shares disk reads with other callers, and reads ahead. `rotten` is not
-// set.
+// Like partition_read(), but shares disk reads with other callers. With `reads_ahead` it may also
+// read the next `size_max` bytes. `rotten` is not set.
 bool partition_read_shared(struct partitions *partitions, struct partition *partition,
-                           uint64_t offset, uint32_t size_max, struct store_read *read,
-                           enum error *error);
+                           uint64_t offset, uint32_t size_max, bool reads_ahead,
+                           struct store_read *read, enum error *error);
+
+// Returns true if what is read ahead is likely to stay until its use, for a reader that takes
+// `size` bytes from each of `count` partitions in turn.
+bool partitions_can_read_ahead(const struct partitions *partitions, uint32_t count, uint32_t size);
 
 struct store_find {
     void (*done)(struct store_find *find, enum error error);

@@ -42,6 +42,7 @@ struct extent *extents_take(struct arena *arena, uint32_t size)
     for (uint64_t seen = 0; seen < (uint64_t)arena->pages + wanted;) {
         if (arena->hand >= arena->pages) {
             arena->hand = 0;
+            arena->laps++;
             found = 0;
         }
         uint32_t from = arena->hand, freed = free_at_hand(arena);

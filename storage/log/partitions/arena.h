@@ -47,6 +47,7 @@ struct arena {
     struct extent *extents; // owned; by the number of their first page
     uint32_t pages;
     uint32_t hand; // where the next region is looked for
+    uint64_t laps; // of the hand
     // Tells who lists a region that it is gone.
     void (*forget)(struct extent *extent);
 };
@@ -79,6 +80,20 @@ static inline void extent_trim(struct extent *extent, uint32_t size)
 static inline uint8_t *extent_memory(const struct arena *arena, const struct extent *extent)
 {
     return arena->memory + (size_t)(extent - arena->extents) * ARENA_PAGE;
+}
+
+// Returns the pages that the hand has passed since the start.
+static inline uint64_t arena_position(const struct arena *arena)
+{
+    return arena->laps * arena->pages + arena->hand;
+}
+
+// Returns the last position at which the extent's memory is sure to be unchanged, even if it is
+// trimmed or released meanwhile.
+static inline uint64_t extent_expiry(const struct arena *arena, const struct extent *extent)
+{
+    uint32_t page = (uint32_t)(extent - arena->extents);
+    return (arena->laps + (page < arena->hand)) * arena->pages + page;
 }
 
 static inline uint32_t extent_capacity(const struct extent *extent)

@@ -24,6 +24,7 @@ struct hint {
     uint32_t segment, mark;
     uint32_t at;           // bytes from the segment's start
     struct extent *extent; // in which the read ended; it may have been reused since
+    struct loaded_blocks loaded;
 };
 
 #define HINTS 1024u

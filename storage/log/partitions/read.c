@@ -77,7 +77,7 @@ static struct hint *hint_of(struct partitions *partitions, const struct partitio
     uint64_t mixed =
         (offset ^ ((uint64_t)partition_number(&partitions->directory, partition) << 40)) *
         UINT64_C(0x9e3779b97f4a7c15);
-    return &partitions->hints[(mixed >> 32) % HINTS];
+    return &partitions->hints[mixed / (UINT64_MAX / HINTS + 1)]; // the top bits depend on all
 }
 
 // The extent that has the offset in memory, or NULL; `after` is the first one behind it. Each large
@@ -116,6 +116,7 @@ static void remember_end(const struct store_read *read)
         .mark = partitions->directory.segments[extent->segment].mark,
         .at = extent->at + (uint32_t)(end - memory),
         .extent = extent->partition ? extent : NULL,
+        .loaded = extent->partition ? (struct loaded_blocks){0} : read->loaded,
     };
 }
 
@@ -126,12 +127,30 @@ static void cold_tried(struct device_operation *operation, enum error error)
     struct store_read *read = CONTAINER_OF(operation, struct store_read, operation);
     struct partitions *partitions = read->partitions;
     struct extent *extent = read->extents[0];
+    // The segment's last block may still grow, and unreadable blocks deserve another try.
+    uint32_t until = MIN(read->from + extent->size, read->end / DEVICE_BLOCK * DEVICE_BLOCK);
+    read->loaded = (struct loaded_blocks){.memory = extent_memory(&partitions->arena, extent),
+                                          .from = read->from,
+                                          .until = error ? 0 : until,
+                                          .expiry = extent_expiry(&partitions->arena, extent)};
     if (!error)
         return cold_ended(operation, error);
     operation->done = cold_ended;
     salvage_read(&read->salvage, partitions->device,
                  segment_offset(partitions->layout, read->segment) + read->from,
                  extent_memory(&partitions->arena, extent), extent->size, operation);
+}
+
+// Copies the blocks from `read->from` on that the last disk read has loaded, but at most `size_max`
+// bytes. Returns their size. They are verified with the rest of the new read.
+static uint32_t copy_loaded(const struct store_read *read, uint8_t *memory, uint32_t size_max)
+{
+    const struct loaded_blocks *loaded = &read->loaded;
+    if (read->from >= loaded->until || arena_position(&read->partitions->arena) > loaded->expiry)
+        return 0;
+    uint32_t size = MIN(loaded->until - read->from, size_max);
+    memcpy(memory, loaded->memory + (read->from - loaded->from), size);
+    return size;
 }
 
 // Starts to read what follows `read->at` in the segment, as far as it is on the disk. False: that
@@ -157,9 +176,11 @@ static bool read_disk(struct store_read *read, uint32_t size, enum error *error)
     read->from = from;
     read->operation.done = cold_tried;
     partitions->directory.segments[read->segment].busy++;
-    device_read(partitions->device, segment_offset(partitions->layout, read->segment) + from,
-                memory, size, &read->operation);
-    partitions->journal->figures.disk_read_bytes += size;
+    uint32_t copied = copy_loaded(read, memory, size - DEVICE_BLOCK);
+    device_read(partitions->device,
+                segment_offset(partitions->layout, read->segment) + from + copied, memory + copied,
+                size - copied, &read->operation);
+    partitions->journal->figures.disk_read_bytes += size - copied;
     read->under_way = true;
     return true;
 }
@@ -169,6 +190,7 @@ static void read_from(struct store_read *read, uint32_t at, uint64_t offset)
     read->at = at;
     read->expected = offset;
     read->reach = 0;
+    read->loaded.until = 0;
 }
 
 static bool use_hint(struct store_read *read, const struct segment *segment)
@@ -178,6 +200,7 @@ static bool use_hint(struct store_read *read, const struct segment *segment)
         hint->mark != segment->mark || hint->mark == 0)
         return false;
     read_from(read, hint->at, hint->offset);
+    read->loaded = hint->loaded;
     return true;
 }
 
@@ -428,6 +451,17 @@ static bool take_batches(struct store_read *read, struct extent *extent)
     return true;
 }
 
+// Returns the size of the read that follows one which ended inside the batch at `read->at`. If that
+// batch is whole, check_offset() needs the one after it.
+static uint32_t size_after_cut(const struct store_read *read, const struct extent *extent)
+{
+    uint32_t at = read->at - read->from, left = extent->size - at;
+    const uint8_t *batch = extent_memory(&read->partitions->arena, extent) + at;
+    if (left < BATCH_HEADER_SIZE || batch_size_at(batch) <= left)
+        return 2 * extent->size;
+    return MAX(batch_size_at(batch), read->size_max) + DEVICE_BLOCK;
+}
+
 static void cold_ended(struct device_operation *operation, enum error error)
 {
     struct store_read *read = CONTAINER_OF(operation, struct store_read, operation);
@@ -440,7 +474,7 @@ static void cold_ended(struct device_operation *operation, enum error error)
         error = is_there(read, segment) ? go_on(read) : ERROR_NOT_FOUND;
     else if (!error && !take_batches(read, extent)) {
         // A batch that ends behind what was read takes a larger read.
-        uint32_t larger = read->cut ? 2 * extent->size : 0;
+        uint32_t larger = read->cut ? size_after_cut(read, extent) : 0;
         if (!larger || !read_disk(read, larger, &error))
             error = go_on(read);
     }

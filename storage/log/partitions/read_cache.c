@@ -2,6 +2,9 @@
 
 #include "storage/log/partitions/partitions.h"
 
+// An entry must outlast two turns of its reader, so one turn may take a quarter of the cache.
+#define AHEAD_SHARE 4u
+
 static bool is_cold(const struct partition *partition, uint64_t offset)
 {
     return offset >= partition->first_offset && offset < partition->visible_offset &&
@@ -83,7 +86,7 @@ static void entry_read(struct store_read *read, enum error error)
     read->partitions->read_cache.reading_bytes -= read->size_max;
     entry->count = read->count;
     for (struct store_read *waiter = waiters; waiter; waiter = waiter->next)
-        if (share_batches(entry, waiter) && waiter->size_max > ahead_size)
+        if (share_batches(entry, waiter) && waiter->reads_ahead && waiter->size_max > ahead_size)
             ahead_size = waiter->size_max;
     partition_read_end(read);
     // After a gap, the read may have ended among the partition's recent records.
@@ -103,9 +106,16 @@ static void entry_read(struct store_read *read, enum error error)
     }
 }
 
+bool partitions_can_read_ahead(const struct partitions *partitions, uint32_t count, uint32_t size)
+{
+    return count <= READ_CACHE_ENTRIES / AHEAD_SHARE &&
+           count * MIN(size, largest_region(partitions)) <=
+               (uint64_t)partitions->arena.pages * ARENA_PAGE / AHEAD_SHARE;
+}
+
 bool partition_read_shared(struct partitions *partitions, struct partition *partition,
-                           uint64_t offset, uint32_t size_max, struct store_read *read,
-                           enum error *error)
+                           uint64_t offset, uint32_t size_max, bool reads_ahead,
+                           struct store_read *read, enum error *error)
 {
     struct cached_read *entry = NULL;
     if (is_cold(partition, offset) && !(entry = find_entry(partitions, partition, offset)))
@@ -119,11 +129,12 @@ bool partition_read_shared(struct partitions *partitions, struct partition *part
                                 .life = partition->life,
                                 .offset = offset,
                                 .size_max = size_max,
-                                .under_way = entry->read.under_way};
+                                .under_way = entry->read.under_way,
+                                .reads_ahead = reads_ahead};
     if (read->under_way) {
         read->next = entry->waiters;
         entry->waiters = read;
-    } else if (share_batches(entry, read))
+    } else if (share_batches(entry, read) && reads_ahead)
         read_ahead(entry, size_max);
     return !read->under_way;
 }
