@@ -15,7 +15,7 @@ BASE =
 LIST =
 
 .PHONY: help run test test-changed test-long test-programs soak lint docs bench headline exercise \
-	case deb deb-test image image-test hardware-test release-check clean packages root
+	case deb deb-test image image-test hardware-test kafka-test release-check clean packages root
 
 help:
 	@echo 'make run    build the programs and run a demonstration until Ctrl-C'
@@ -32,6 +32,7 @@ help:
 	@echo 'make deb    build Debian packages in build-deb; `make deb-test` tests them in a bare root'
 	@echo 'make image  build a container image from the package (as root); `make image-test` tests it'
 	@echo 'make hardware-test  run the packages on emulated NICs and disks, in QEMU (as root)'
+	@echo 'make kafka-test  test the log with Apache Kafka and its clients (as root, needs Go)'
 	@echo '.ci/run     the gate for every change: sanitizers, make test and the linters (as root)'
 	@echo 'make release-check  run all that .ci/run leaves out (as root, hours); [STEPS="long soak"]'
 	@echo 'make clean  remove the build directories'
@@ -136,6 +137,12 @@ hardware-test: root deb
 	@tools/install-packages hardware-test
 	@tests/hardware/make-image
 	@/usr/bin/python3 -B tests/hardware/run.py $(ARGS)
+
+kafka-test: root
+	@tools/install-packages test kafka-test
+	@$(SET_UP_TESTS)
+	@ninja -C $(BUILD) programs
+	@tests/kafka/run $(BUILD)
 
 release-check: root
 	@.ci/release-check $(STEPS)

@@ -2,7 +2,7 @@
 # The steps of .ci/run and .ci/release-check. All builds treat warnings as errors.
 
 # shellcheck disable=SC2034 # for .ci/release-check
-RELEASE_STEPS=(long optimized threads packages last-release hardware soak other-debian)
+RELEASE_STEPS=(long optimized threads packages last-release kafka hardware soak other-debian)
 LAST_RELEASE=1a5d4ff3 # 0.5.0
 
 # debhelper would give ccache a new home for each build.
@@ -117,6 +117,18 @@ step_last-release() {
     [ -n "${LAST_RELEASE_BUILD:-}" ] || build_last_release "$source" || return
     sanitized env PYTHONPATH=tests/smoke /usr/bin/python3 -B tests/smoke/change/last_release.py \
         build-ci-asan "${LAST_RELEASE_BUILD:-$source/build}"
+}
+
+# Debian's Go is too old for franz-go. `go list` fails if go.mod needs a newer one.
+install_go() {
+    (cd tests/kafka/franz && GOTOOLCHAIN=local go list -m) >/dev/null 2>&1 ||
+        micromamba create -q -y -p "$PWD/build-ci-go" -c conda-forge go-nocgo
+}
+
+step_kafka() {
+    local -x PATH=$PWD/build-ci-go/bin:$PATH
+    install_for_tests && tools/install-packages kafka-test && install_go && build_asan &&
+        sanitized tests/kafka/run build-ci-asan
 }
 
 step_hardware() {

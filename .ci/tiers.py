@@ -17,6 +17,8 @@ TEST_FILE = re.compile(r"(_test\.(c|py|mjs)|_fuzz\.c|_bench\.c)$")
 NOT_OPTIMIZED = {"sanitized", "tidy"}
 # The release check has a step for each of these directories. This file of it names the tests.
 RUNNERS = {"tests/hardware": "run.py", "tests/packaging": "run"}
+# The runner of this directory finds its tests by itself.
+SELF_LISTING = Path("tests/kafka")
 
 Entry = dict[str, Any]  # of meson's introspection files
 
@@ -57,6 +59,8 @@ def files_run(tests: list[Entry], targets: list[Entry]) -> set[str]:
 
 
 def has_runner(path: Path) -> bool:
+    if path.parent == SELF_LISTING:
+        return path.suffix == ".py"
     runner = RUNNERS.get(str(path.parent))
     return runner is not None and re.search(
         rf'["/]{path.stem}(\.py)?"', (ROOT / path.parent / runner).read_text("utf-8")) is not None

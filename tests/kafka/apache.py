@@ -10,6 +10,7 @@ import shutil
 import subprocess
 import time
 from collections.abc import Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -129,7 +130,7 @@ class Cluster:
 
     def format(self, *args: str) -> None:
         """Creates the nodes' storage. `args` go to `kafka-storage format`."""
-        for node_id in range(len(self.nodes)):
+        def format_node(node_id: int) -> None:
             file = self.path(node_id, "server.properties")
             file.parent.mkdir(parents=True, exist_ok=True)
             write_properties(file, self.properties(node_id))
@@ -138,6 +139,9 @@ class Cluster:
                                   capture_output=True, text=True, check=False)
             if done.returncode != 0:
                 raise RuntimeError(f"cannot format {file.parent}:\n{done.stdout}{done.stderr}")
+
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(format_node, range(len(self.nodes))))
 
     def start(self, *node_ids: int) -> None:
         """Starts these nodes, or all, without waiting. Each start empties the node's output."""

@@ -43,9 +43,10 @@ class Tiers(unittest.TestCase):
                  test("e", cmd=["python", "-B", str(tiers.ROOT / "tests/../e_test.py")])]
         targets = [target("shared", "a_test.c", "b_fuzz.c"), target("own", "c_test.c", "rig.c"),
                    target("other", "d_bench.c")]
-        lost = ["b_fuzz.c", "d_bench.c", "f_test.py", "tests/hardware/new_test.py"]
+        lost = ["b_fuzz.c", "d_bench.c", "f_test.py", "tests/hardware/new_test.py",
+                "tests/kafka/g_test.c", "tests/kafka/below/h_test.py"]
         files = ["a_test.c", "c_test.c", "rig.c", "e_test.py", "tests/hardware/nvme_test.py",
-                 "tests/packaging/packages_test.py", *lost]
+                 "tests/packaging/packages_test.py", "tests/kafka/new_test.py", *lost]
         self.assertEqual([f"{path}: no test runs this file" for path in lost],
                          tiers.unused(files, tiers.files_run(tests, targets)))
 
