@@ -130,8 +130,8 @@ class Forwarding(JavaTest):
             self.wait_for_records(1)
 
     def test_the_death_of_a_leader_loses_and_repeats_nothing(self):
-        def produce(first, end):
-            for partition in "012":
+        def produce(first, end, partitions="012"):
+            for partition in partitions:
                 self.produce("t-orders", lines(first, end), "-p", partition)
 
         def stored(node_id):
@@ -142,20 +142,22 @@ class Forwarding(JavaTest):
         self.source.ctl("topic", "create", "t-orders", "--partitions", "3")
         produce(0, 5000)
         self.wait_for_records(15000)
-        leader = int(wait_until(lambda: re.search(r"Partition: 0\sLeader: (\d).*Isr: \d,\d,\d",
-                                                  self.describe("edge.t-orders")), 60, "replicas")[1])
+        in_sync = re.compile(r"Partition: 0\sLeader: (\d).*Isr: \d,\d,\d")
+        leader = int(wait_until(lambda: in_sync.search(self.describe("edge.t-orders")), 60,
+                                "three replicas")[1])
         # A stopped follower delays the acknowledgement. So the leader dies with a batch that the
         # other follower has, and that the forwarder must send again.
         stopped, follower = (node_id for node_id in range(3) if node_id != leader)
         before = stored(follower)
         self.kafka.processes[stopped].send_signal(signal.SIGSTOP)
         try:
-            produce(5000, 10000)
+            produce(5000, 10000, "0")
             wait_until(lambda: stored(follower) > before, 60, "a batch in the follower")
             self.kafka.kill(leader)
             self.addCleanup(self.kafka.start, leader)
         finally:
             self.kafka.processes[stopped].send_signal(signal.SIGCONT)
+        produce(5000, 10000, "12")
         produce(10000, 15000)
         self.wait_for_records(45000)
         for partition in "012":

@@ -20,9 +20,9 @@ MIRROR = {
     "kafka->weir.enabled": "true",
     "sync.group.offsets.enabled": "true",
     "offset.lag.max": 0,  # translates offsets exactly
-    "offset.flush.interval.ms": 1000,
     "dedicated.mode.enable.internal.rest": "false",
-    "plugin.discovery": "service_load",  # saves a scan of all jars
+    **{f"{name}.offset.flush.interval.ms": 1000 for name in BROKERS},
+    **{f"{name}.plugin.discovery": "service_load" for name in BROKERS},  # no scan of all jars
     **{f"{topic}replication.factor": 1 for topic in (
         "", "checkpoints.topic.", "heartbeats.topic.", "offset-syncs.topic.", "offset.storage.",
         "status.storage.", "config.storage.")},
