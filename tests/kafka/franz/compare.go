@@ -1,6 +1,6 @@
 // Compares two responses field by field. Only this file decides what may differ by right: ids,
-// names of nodes, times, the wording of messages, the order of lists, and the plain fields beside
-// an error code, which clients do not read.
+// names of nodes, times, space on disk, the wording of messages, the order of lists, and the plain
+// fields beside an error code.
 
 package main
 
@@ -21,7 +21,7 @@ const kafkaNode, weirNode = int32(0), int32(1)
 var started = time.Now().UnixMilli()
 
 var ignored = []string{"Version", "UnknownTags", "ThrottleMillis", "ErrorMessage", "Documentation",
-	"Port", "ClusterID", "Dir", "TotalBytes", "UsableBytes"}
+	"Port", "ClusterID", "Dir", "Size", "TotalBytes", "UsableBytes"}
 
 // The first of these fields that an item of a list has identifies it.
 var keyFields = []string{"Topic", "Partition", "Group", "Name", "MemberID", "Key", "ResourceName",

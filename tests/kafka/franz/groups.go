@@ -142,7 +142,10 @@ func (g *group) rebalance(first *member, join *exchange) {
 			kmsg.SyncGroupRequestGroupAssignment{MemberID: m.id, MemberAssignment: g.text(8)})
 	}
 	g.meddle(g.someone())
+	step := g.step
+	g.step = "during a rebalance"
 	g.describe()
+	g.step = step
 	var syncs []*exchange
 	for i, m := range slices.Backward(g.members) {
 		r := g.syncRequest(m)
@@ -241,7 +244,7 @@ func walkGroup(s *scene) {
 				metadata: g.subscription()})
 		},
 		"unknown group": func() {
-			other := &group{scene: s, id: pick(s, s.newName(), ""), topic: g.topic, generation: 1}
+			other := &group{scene: s, id: s.newName(), topic: g.topic, generation: 1}
 			other.impersonate(g.someone())
 			other.fetchOffsets(g.partition())
 			other.deleteOffset(g.partition())

@@ -44,11 +44,9 @@ var probes = map[string]func(*scene){
 	"error without acks": func(s *scene) {
 		r := produceRequest(partition{s.unknownTopic(), 0}, s.newBatch().bytes())
 		r.Acks = 0
-		e := s.begin(&s.link, r)
-		s.finish(e)
+		s.send(r)
 	},
 	"write to an internal topic": func(s *scene) {
-		s.send(s.newGroup().commitRequest(&member{}, partition{s.newTopic(1), 0}))
 		s.produce(partition{topic{name: "__consumer_offsets"}, 0}, s.newBatch().bytes())
 	},
 	"first producer in the middle of a sequence": func(s *scene) {
@@ -111,11 +109,15 @@ var probes = map[string]func(*scene){
 		g.describe()
 		g.delete()
 	},
-	"offsets of a group without a name": func(s *scene) {
+	"group without a name": func(s *scene) {
 		g := s.newGroup()
 		g.id = ""
 		s.send(g.commitRequest(&member{}, partition{g.topic, 0}))
+		g.impersonate(&member{id: "unknown", metadata: g.subscription()})
 		g.fetchOffsets(partition{g.topic, 0})
+		g.deleteOffset(partition{g.topic, 1})
+		g.describe()
+		g.delete()
 	},
 	"administrator removes a static member": func(s *scene) {
 		g := s.newGroup()
@@ -148,7 +150,7 @@ var probes = map[string]func(*scene){
 		p.end(true)
 		s.bounds(to)
 	},
-	"offsets without AddOffsetsToTxn": func(s *scene) {
+	"offsets of a group not added": func(s *scene) {
 		g, p := s.newGroup(), s.newProducer(new(s.newName()))
 		p.addAndWrite(g.partition())
 		s.send(p.offsetRequest(g, g.partition()))
@@ -191,6 +193,17 @@ var probes = map[string]func(*scene){
 		s.send(p.describeRequest())
 		g.describe()
 		g.delete()
+	},
+	"describe a fenced producer": func(s *scene) {
+		to, p := s.newPartition(), s.newProducer(new(s.newName()))
+		p.addAndWrite(to)
+		p.init(-1, -1)
+		s.describeProducers(to)
+	},
+	"validate only": func(s *scene) {
+		r := createRequest(s.newName(), 1)
+		r.Version, r.ValidateOnly = 7, true
+		s.send(r)
 	},
 	"refused producer": func(s *scene) {
 		to, p := s.newPartition(), s.newProducer(new(s.newName()))

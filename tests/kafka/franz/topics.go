@@ -189,6 +189,11 @@ func walkTopics(s *scene) {
 			s.change(growRequest(t.name, count))
 			s.produce(partition{t, count - 1}, s.newBatch().bytes())
 		},
+		"add partitions twice": func() {
+			r := growRequest(t.name, count+1)
+			r.Topics = slices.Repeat(r.Topics, 2)
+			s.change(r)
+		},
 		"add no partitions": func() { s.change(growRequest(t.name, count-s.Int32N(3))) },
 		"add partitions with a wrong assignment": func() {
 			r := growRequest(t.name, count+2)
@@ -262,9 +267,7 @@ func walkTopics(s *scene) {
 		all["invalid "+setting] = func() {
 			s.change(createRequest(s.newName(), 1, setting))
 			s.change(incrementalRequest(t.name, set, setting))
-			if strings.Contains(setting, "=") {
-				s.change(alterRequest(t.name, setting))
-			}
+			s.change(alterRequest(t.name, setting))
 		}
 	}
 	s.walk(1, all)
