@@ -13,7 +13,8 @@ import (
 const orders = 300
 
 // poll returns the sorted values of the next `count` records.
-func poll(ctx context.Context, next func(context.Context) kgo.Fetches, count int) (values []string) {
+func poll(ctx context.Context, next func(context.Context) kgo.Fetches, count int) []string {
+	var values []string
 	for len(values) < count {
 		fetches := next(ctx)
 		check(fetches.Err())

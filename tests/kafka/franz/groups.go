@@ -267,7 +267,9 @@ func walkGroup(s *scene) {
 		"invalid session timeout": badJoin(func(r *kmsg.JoinGroupRequest) {
 			r.SessionTimeoutMillis = pick[int32](s, 5999, 1_800_001)
 		}),
-		"other protocol type": badJoin(func(r *kmsg.JoinGroupRequest) { r.ProtocolType = "connect" }),
+		"other protocol type": badJoin(func(r *kmsg.JoinGroupRequest) {
+			r.ProtocolType = "connect"
+		}),
 		"no common protocol": badJoin(func(r *kmsg.JoinGroupRequest) {
 			r.Protocols = pick(s, nil, []kmsg.JoinGroupRequestProtocol{{Name: "other"}})
 		}),

@@ -9,10 +9,10 @@ import (
 )
 
 // writeAndRead produces an edited batch to a new topic, and reads the partition.
-func writeAndRead(compression int16, edit func(*kmsg.RecordBatch), settings ...string) func(*scene) {
+func writeAndRead(codec int16, edit func(*kmsg.RecordBatch), settings ...string) func(*scene) {
 	return func(s *scene) {
 		p, b := s.newPartition(settings...), s.newBatch()
-		b.Attributes = compression
+		b.Attributes = codec
 		s.produce(p, b.bytes(edit))
 		s.send(s.fetchRequest(p, 0))
 		s.send(s.listRequest(p, yesterday))
@@ -27,9 +27,10 @@ var probes = map[string]func(*scene){
 	"malformed records": writeAndRead(0, func(b *kmsg.RecordBatch) { b.Records = b.Records[:3] }),
 	"malformed compressed records": writeAndRead(1,
 		func(b *kmsg.RecordBatch) { b.Records = b.Records[:12] }),
-	"base offset given":        writeAndRead(0, func(b *kmsg.RecordBatch) { b.FirstOffset = 5 }),
-	"no maximum timestamp":     writeAndRead(0, func(b *kmsg.RecordBatch) { b.MaxTimestamp = -1 }),
-	"compression by the topic": writeAndRead(0, func(*kmsg.RecordBatch) {}, "compression.type=gzip"),
+	"base offset given":    writeAndRead(0, func(b *kmsg.RecordBatch) { b.FirstOffset = 5 }),
+	"no maximum timestamp": writeAndRead(0, func(b *kmsg.RecordBatch) { b.MaxTimestamp = -1 }),
+	"compression by the topic": writeAndRead(0, func(*kmsg.RecordBatch) {},
+		"compression.type=gzip"),
 	"no maximum timestamp, compressed": writeAndRead(1,
 		func(b *kmsg.RecordBatch) { b.MaxTimestamp = -1 }),
 	"timestamp of tomorrow": writeAndRead(0, func(b *kmsg.RecordBatch) {

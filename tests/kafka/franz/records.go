@@ -250,8 +250,10 @@ func walkRecords(s *scene) {
 			p := plain()
 			s.deleteRecords(p, pick(s, s.someOffset(p), s.someOffset(p), 0, -1))
 		},
-		"delete records out of range": func() { s.deleteRecords(plain(), pick[int64](s, -2, 9999)) },
-		"delete records of a table":   func() { s.deleteRecords(table, 0) },
+		"delete records out of range": func() {
+			s.deleteRecords(plain(), pick[int64](s, -2, 9999))
+		},
+		"delete records of a table": func() { s.deleteRecords(table, 0) },
 		"unknown partition": func() {
 			s.produce(s.missing(t), s.newBatch().bytes())
 			s.send(s.fetchRequest(s.missing(t), 0))

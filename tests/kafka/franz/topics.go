@@ -165,7 +165,9 @@ func walkTopics(s *scene) {
 			}
 		},
 		"invalid partition count": func() {
-			create(func(t *kmsg.CreateTopicsRequestTopic) { t.NumPartitions = pick[int32](s, 0, -2) })
+			create(func(t *kmsg.CreateTopicsRequestTopic) {
+				t.NumPartitions = pick[int32](s, 0, -2)
+			})
 		},
 		"invalid replication factor": func() {
 			create(func(t *kmsg.CreateTopicsRequestTopic) {
@@ -241,7 +243,9 @@ func walkTopics(s *scene) {
 			s.send(r)
 		},
 		"replace settings": func() { alter(alterRequest(t.name, pick(s, validSettings...))) },
-		"set a setting":    func() { alter(incrementalRequest(t.name, set, pick(s, validSettings...))) },
+		"set a setting": func() {
+			alter(incrementalRequest(t.name, set, pick(s, validSettings...)))
+		},
 		"set a setting twice": func() {
 			s.change(incrementalRequest(t.name, set, "retention.ms=-1", "retention.ms=-1"))
 			s.change(alterRequest(t.name, "retention.ms=-1", "retention.ms=-1"))
@@ -281,7 +285,8 @@ func walkCluster(s *scene) {
 	}
 	s.walk(3, moves{
 		"versions": func() {
-			s.send(&kmsg.ApiVersionsRequest{ClientSoftwareName: "franz", ClientSoftwareVersion: "1"})
+			s.send(&kmsg.ApiVersionsRequest{ClientSoftwareName: "franz",
+				ClientSoftwareVersion: "1"})
 		},
 		"describe the cluster": func() {
 			s.send(&kmsg.DescribeClusterRequest{EndpointType: pick[int8](s, 1, 1, 2, 3),
