@@ -104,6 +104,17 @@ static void a_malformed_record_with_a_valid_crc_is_refused(void **state)
     assert_int_equal(partition_offsets(small_log_partition(&rig->log)).next, 0);
 }
 
+static void only_a_wrong_crc_is_worth_a_retry(void **state)
+{
+    struct broker_rig *rig = *state;
+    struct span batch =
+        small_log_batch(&rig->log, (struct record){.value = span_of_string("v")}, COMPRESSION_NONE);
+    assert_int_equal(rig_produce(rig, "t", 0, span_of(batch.data, batch.size - 1))->error_code,
+                     KAFKA_ERROR_INVALID_RECORD);
+    rig->log.memory[CRC_AT] ^= 1;
+    assert_int_equal(rig_produce(rig, "t", 0, batch)->error_code, KAFKA_ERROR_CORRUPT_MESSAGE);
+}
+
 static void an_error_without_a_response_is_passed_to_the_connection(void **state)
 {
     struct broker_rig *rig = *state;
@@ -467,6 +478,7 @@ int main(void)
         WITH_RIG(topic_settings_limit_what_is_produced),
         WITH_RIG(every_bad_record_of_a_batch_is_named),
         WITH_RIG(a_malformed_record_with_a_valid_crc_is_refused),
+        WITH_RIG(only_a_wrong_crc_is_worth_a_retry),
         WITH_RIG(an_error_without_a_response_is_passed_to_the_connection),
         WITH_RIG(min_bytes_waits_only_at_the_end_of_the_partition),
         WITH_RIG(only_the_first_partition_may_exceed_a_limit),

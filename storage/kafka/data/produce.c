@@ -102,9 +102,11 @@ static bool read_batch(struct part *part, struct batch *batch)
     enum batch_verdict verdict = batch_read_produced(&cursor, batch);
     if (verdict == BATCH_OLD_FORMAT)
         produce_log_old_format(part->produce->data, part->produce->exchange);
-    if (verdict == BATCH_END || (verdict == BATCH_OK && cursor_left(&cursor) > 0))
+    // Clients retry CORRUPT_MESSAGE, which cannot help a batch that was sent truncated.
+    if (verdict == BATCH_END || verdict == BATCH_CUT ||
+        (verdict == BATCH_OK && cursor_left(&cursor) > 0))
         set_error(part, KAFKA_ERROR_INVALID_RECORD,
-                  "A Produce request must have exactly one record batch for each partition.");
+                  "A Produce request must have exactly one whole batch for each partition.");
     else if (verdict != BATCH_OK)
         set_error(part, error_of_batch(verdict), batch_verdict_text(verdict));
     else if (batch_compression(batch) == COMPRESSION_ZSTD &&
