@@ -286,6 +286,25 @@ static void requests_out_of_order_are_refused(void **state)
     assert_string_equal(fetch(0, 0), "a1 C");
 }
 
+static void a_transactional_batch_needs_the_transactional_id(void **state)
+{
+    struct session session = open_session("one");
+    struct batch header = batch_new(RIG_NOW_MS);
+    struct batch_builder builder;
+    struct span batch;
+    assert_int_equal(add(&session, t), 0);
+    header.attributes = BATCH_TRANSACTIONAL;
+    header.producer_id = session.id;
+    header.producer_epoch = session.epoch;
+    header.base_sequence = 0;
+    batch_builder_init(&builder, &header, rig->log.memory, SMALL_LOG_BATCH);
+    batch_builder_append(&builder, &(struct record){.timestamp_ms = RIG_NOW_MS});
+    batch_builder_finish(&builder, COMPRESSION_NONE, NULL, NULL, &batch);
+    assert_int_equal(rig_produce(rig, "t", 0, batch)->error_code,
+                     KAFKA_ERROR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
+    assert_int_equal(produce(&session, "a1", 1), 0);
+}
+
 static void a_new_producer_fences_the_old_one(void **state)
 {
     struct session old = open_session("one"), fresh = {old.name, -1, -1, 0};
@@ -769,6 +788,7 @@ int main(void)
         TEST(aborted_transactions_are_listed_in_order),
         TEST(a_restart_does_not_change_a_decision),
         TEST(requests_out_of_order_are_refused),
+        TEST(a_transactional_batch_needs_the_transactional_id),
         TEST(a_new_producer_fences_the_old_one),
         TEST(a_producer_bumps_its_epoch_until_it_gets_a_new_id),
         TEST(offsets_take_effect_with_the_commit),

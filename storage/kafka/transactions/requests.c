@@ -491,6 +491,11 @@ enum error transactions_admit(struct transactions *transactions, struct broker_e
                               struct kafka_produce_response_partition *answer,
                               struct transaction_partition **found)
 {
+    if (!exchange->request.produce->transactional_id.data) {
+        answer->error_code = KAFKA_ERROR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+        answer->error_message = span_of_string("A transactional batch needs a transactional id.");
+        return ERROR_NONE;
+    }
     struct transaction *transaction;
     answer->error_code =
         check_batch(transactions, exchange, topic, (uint32_t)answer->index, batch, &transaction);
