@@ -124,13 +124,31 @@ static void a_topic_that_is_named_twice_is_not_created(void **state)
 {
     struct kafka_creatable_topic topics[3];
     for (uint32_t i = 0; i < 3; i++)
-        topics[i] = (struct kafka_creatable_topic){span_of_string(i == 1 ? "b" : "a"), 1,
+        topics[i] = (struct kafka_creatable_topic){span_of_string(i == 2 ? "b" : "a"), 1,
                                                    .replication_factor = 1};
     const struct kafka_create_topics_request request = {.topics = {topics, 3}};
     const struct kafka_create_topics_response *response =
         rig_ask(*state, KAFKA_CREATE_TOPICS, 4, &request);
     assert_int_equal(response->topics.items[0].error_code, KAFKA_ERROR_INVALID_REQUEST);
+    assert_int_equal(response->topics.count, 2);
+    assert_text(response->topics.items[1].name, "b");
+    assert_int_equal(response->topics.items[1].error_code, KAFKA_ERROR_NONE);
     assert_true(!exists(*state, "a") && exists(*state, "b"));
+}
+
+static void a_topic_that_is_named_twice_has_one_result(void **state)
+{
+    struct broker_rig *rig = *state;
+    const struct span t = span_of_string("t"), names[] = {t, t, span_of_string("u")};
+    const struct kafka_create_partitions_topic growth[] = {{t, .count = 2}, {t, .count = 3}};
+    assert_int_equal(
+        ASK(CREATE_PARTITIONS, create_partitions, 3, .topics = {growth, 2})->results.count, 1);
+    const struct kafka_delete_topics_response *response =
+        ASK(DELETE_TOPICS, delete_topics, 5, .topic_names = {names, 3});
+    assert_int_equal(response->topics.count, 2);
+    assert_int_equal(response->topics.items[0].error_code, KAFKA_ERROR_INVALID_REQUEST);
+    assert_int_equal(response->topics.items[1].error_code, KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION);
+    assert_int_equal(view(rig, "t").partitions, 1);
 }
 
 static void settings_that_cannot_hold_are_refused(void **state)
@@ -276,6 +294,9 @@ static void incremental_changes_apply_as_a_whole(void **state)
         UNKNOWN
     };
     assert_int_equal(adjust(*state, APPEND, "cleanup.policy= compact "), KAFKA_ERROR_NONE);
+    assert_text(setting(*state, "t", "cleanup.policy")->value, "delete,compact");
+    assert_int_equal(adjust(*state, SUBTRACT, "cleanup.policy=delete"), KAFKA_ERROR_NONE);
+    assert_int_equal(adjust(*state, APPEND, "cleanup.policy=delete,compact"), KAFKA_ERROR_NONE);
     assert_text(setting(*state, "t", "cleanup.policy")->value, "compact,delete");
     assert_int_equal(adjust(*state, SUBTRACT, "cleanup.policy=delete"), KAFKA_ERROR_NONE);
     assert_int_equal(adjust(*state, SUBTRACT, "cleanup.policy=compact"),
@@ -288,6 +309,12 @@ static void incremental_changes_apply_as_a_whole(void **state)
     assert_text(setting(*state, "t", "cleanup.policy")->value, "compact");
     assert_int_equal(adjust(*state, DELETE, "cleanup.policy"), KAFKA_ERROR_NONE);
     assert_int_equal(setting(*state, "t", "cleanup.policy")->config_source, 5);
+}
+
+static void a_null_value_is_an_invalid_request(void **state)
+{
+    assert_int_equal(adjust(*state, TOPIC_SET, "segment.ms"), KAFKA_ERROR_INVALID_REQUEST);
+    assert_int_equal(adjust(*state, TOPIC_SET, "segment.ms="), KAFKA_ERROR_INVALID_CONFIG);
 }
 
 static void deleting_an_unknown_setting_does_nothing(void **state)
@@ -602,6 +629,8 @@ int main(void)
         WITH_RIG(a_created_topic_comes_with_its_id_and_settings),
         WITH_RIG(a_dry_run_finds_every_error_that_creation_finds),
         WITH_RIG(a_topic_that_is_named_twice_is_not_created),
+        WITH_RIG(a_topic_that_is_named_twice_has_one_result),
+        WITH_RIG(a_null_value_is_an_invalid_request),
         WITH_RIG(settings_that_cannot_hold_are_refused),
         WITH_RIG(accepted_settings_reach_the_log_and_survive_a_power_cut),
         WITH_RIG(settings_of_kafka_and_its_tools_are_accepted_and_kept),

@@ -19,10 +19,23 @@ struct changes *changes_create(struct broker_exchange *exchange, uint32_t count)
     return changes;
 }
 
+static void drop_repeats(struct changes *changes)
+{
+    uint8_t *results = changes->results;
+    size_t size = changes->result_size;
+    *changes->result_count = 0;
+    for (uint32_t i = 0; i < changes->count; i++)
+        if (!changes->keys[i].repeats)
+            memmove(results + (*changes->result_count)++ * size, results + i * size, size);
+}
+
 static void finish_one(struct changes *changes)
 {
-    if (--changes->in_flight == 0)
-        broker_answer(changes->exchange, &changes->created, 0); // written as the request's API
+    if (--changes->in_flight > 0)
+        return;
+    if (changes->result_count)
+        drop_repeats(changes);
+    broker_answer(changes->exchange, &changes->created, 0); // written as the request's API
 }
 
 bool change_refuse(struct change *change, int16_t error, const char *format, ...)

@@ -31,6 +31,9 @@ struct changes {
     void *results;                   // the response's array, by item; set by the handler
     struct request_key *keys;        // by item; the handler sets `name` and `number`
     struct coordinator *coordinator; // set by DeleteTopics
+    // If the handler sets these, an item that is named repeatedly has only one result.
+    uint32_t *result_count;
+    size_t result_size;
     // Private:
     change_start *start;
     struct change *items;

@@ -14,6 +14,11 @@ static bool apply(struct change *change, const struct kafka_config_change *entry
     if (entry->operation < TOPIC_SET || entry->operation > TOPIC_SUBTRACT)
         return change_refuse(change, KAFKA_ERROR_INVALID_REQUEST, "Unknown config operation %d.",
                              entry->operation);
+    // As in Kafka, a null value is INVALID_CONFIG only in CreateTopics.
+    if (!entry->value.data && entry->operation != TOPIC_DELETE &&
+        change->changes->exchange->request.header.api != KAFKA_CREATE_TOPICS)
+        return change_refuse(change, KAFKA_ERROR_INVALID_REQUEST,
+                             "The value of %.*s must not be null.", BROKER_QUOTED(entry->name));
     bool is_known = topic_key_find(entry->name, &key, errbuf);
     // As in Kafka. MirrorMaker 2 deletes every setting that its source lists with a default.
     if (!is_known && entry->operation == TOPIC_DELETE)

@@ -143,7 +143,8 @@ void broker_create_topics(struct broker_exchange *exchange)
     if (!changes)
         return broker_fail(exchange);
     changes->created.topics.items = changes->results = topics;
-    changes->created.topics.count = count;
+    changes->result_count = &changes->created.topics.count;
+    changes->result_size = sizeof(*topics);
     for (uint32_t i = 0; i < count; i++)
         changes->keys[i].name = request->topics.items[i].name;
     changes_run(changes, create_topic);
@@ -212,7 +213,8 @@ void broker_delete_topics(struct coordinator *coordinator, struct broker_exchang
         return broker_fail(exchange);
     changes->coordinator = coordinator;
     changes->deleted.topics.items = changes->results = topics;
-    changes->deleted.topics.count = count;
+    changes->result_count = &changes->deleted.topics.count;
+    changes->result_size = sizeof(*topics);
     for (uint32_t i = 0; i < count; i++) {
         struct request_key *key = &changes->keys[i];
         key->name = deletable(request, i).name;
@@ -280,7 +282,8 @@ void broker_create_partitions(struct broker_exchange *exchange)
     if (!changes)
         return broker_fail(exchange);
     changes->extended.results.items = changes->results = results;
-    changes->extended.results.count = count;
+    changes->result_count = &changes->extended.results.count;
+    changes->result_size = sizeof(*results);
     for (uint32_t i = 0; i < count; i++)
         changes->keys[i].name = request->topics.items[i].name;
     changes_run(changes, add_partitions);

@@ -451,8 +451,10 @@ bool topic_settings_change(struct topic_settings *settings, enum topic_key key,
     }
     if (!read_value(config, value, &number, errbuf))
         return false;
-    if (operation == TOPIC_APPEND)
-        number |= settings->values[key];
+    if (operation == TOPIC_APPEND) // the present policy stays first
+        number = settings->values[key] == POLICY_DELETE && (number & POLICY_COMPACT)
+                     ? POLICY_REVERSED
+                     : settings->values[key] | (number & POLICY_BOTH);
     if (operation == TOPIC_SUBTRACT)
         number = settings->values[key] & ~number & POLICY_BOTH;
     if (config->type == CONFIG_TYPE_LIST && number == 0) {
