@@ -404,6 +404,23 @@ static void transactions_and_ids_expire(void **state)
     }
 }
 
+static void a_producer_recovers_from_a_timeout_unless_it_was_replaced(void **state)
+{
+    struct session session = open_session("one"), fresh = {session.name, -1, -1, 0};
+    write_record(&session, "a1");
+    pass(TIMEOUT_MS + 1000);
+    rig_restart(rig);
+    assert_int_equal(end(&session, true), KAFKA_ERROR_PRODUCER_FENCED);
+    assert_int_equal(init(&session, TIMEOUT_MS), 0);
+    write_record(&session, "a2");
+    assert_int_equal(end(&session, true), 0);
+    assert_string_equal(fetch(1, 0), "!a1 A a2 C");
+    write_record(&session, "a3");
+    pass(TIMEOUT_MS + 1000);
+    assert_int_equal(init(&fresh, TIMEOUT_MS), 0);
+    assert_int_equal(init(&session, TIMEOUT_MS), KAFKA_ERROR_PRODUCER_FENCED);
+}
+
 static void the_id_that_is_idle_longest_makes_room(void **state)
 {
     struct session busy = open_session("busy"), idle = open_session("idle");
@@ -795,6 +812,7 @@ int main(void)
         TEST(a_topic_can_be_deleted_during_a_transaction),
         TEST(a_transaction_outlives_a_restart),
         TEST(transactions_and_ids_expire),
+        TEST(a_producer_recovers_from_a_timeout_unless_it_was_replaced),
         TEST(the_id_that_is_idle_longest_makes_room),
         TEST(the_largest_transaction_can_commit),
         TEST(compaction_waits_and_then_drops_aborted_records),

@@ -521,6 +521,9 @@ static void abort_if_abandoned(struct transaction *transaction, int64_t now_ms)
         transaction_abort(transaction, "it is idle, and the log needs the space that it holds");
     else
         return;
+    // No other producer has taken the id, so this one may recover with InitProducerId (KIP-588).
+    transaction->last_producer_id = transaction->producer_id;
+    transaction->last_epoch = (int16_t)(transaction->epoch - 1);
     transaction->transactions->figures.expired++;
 }
 
