@@ -19,7 +19,8 @@ PROGRAM = apache.BUILD / "franz"
 DOCS = apache.HERE.parent.parent / "docs"
 SEEDS = os.environ.get("WEIR_SEED", "1,2,3").split(",")
 KAFKA_SETTINGS = {"controller.quorum.append.linger.ms": 0, "group.coordinator.append.linger.ms": 0,
-                  # Kafka must not compact while Weir waits for a full segment.
+                  "transaction.abort.timed.out.transaction.cleanup.interval.ms": 500,
+                  # The times of compaction would differ.
                   "log.cleaner.enable": "false"}
 REFUSED = "CreateTopics.*: Kafka NONE, Weir INVALID_CONFIG"
 
@@ -50,6 +51,8 @@ ACCEPTED = {
             "list a partition twice: ListOffsets.*+]: Kafka absent, Weir present"],
         "A member of an unknown group always gets `ILLEGAL_GENERATION`": [
             "*: OffsetCommit.*: Kafka GROUP_ID_NOT_FOUND, Weir ILLEGAL_GENERATION"],
+        "SyncGroup may omit the protocol in every version": [
+            "sync without a protocol: SyncGroup: Kafka INCONSISTENT_GROUP_PROTOCOL, Weir NONE"],
         "DeleteGroups refuses a group with a commit in progress": [
             "group in a transaction: DeleteGroups.*: Kafka NONE, Weir NON_EMPTY_GROUP"],
         "DescribeGroups omits outdated assignments during a rebalance": [
@@ -153,7 +156,7 @@ class Franz(BrokerTest):
             differences += lines
         unknown = [line for line in differences
                    if not any(regex.match(line) for regex in PATTERNS.values())]
-        self.assertFalse(unknown, "\n" + "\n".join(unknown[:100]))
+        self.assertEqual(0, len(unknown), "\n".join(["new differences:", *unknown[:100]]))
         # Some differences need a certain version of a request, which other seeds may not choose.
         if "WEIR_SEED" not in os.environ:
             gone = [pattern for pattern, regex in PATTERNS.items()

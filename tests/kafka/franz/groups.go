@@ -103,11 +103,9 @@ func (g *group) describe() {
 
 func (g *group) delete() { g.send(&kmsg.DeleteGroupsRequest{Groups: []string{g.id}}) }
 
-func (g *group) awaitRebalance() {
-	awaitBoth(g.scene, "a rebalance", &kmsg.DescribeGroupsRequest{Groups: []string{g.id}},
-		func(r *kmsg.DescribeGroupsResponse) bool {
-			return r.Groups[0].State == "PreparingRebalance"
-		})
+func (g *group) awaitState(state string) {
+	awaitBoth(g.scene, state, &kmsg.DescribeGroupsRequest{Groups: []string{g.id}},
+		func(r *kmsg.DescribeGroupsResponse) bool { return r.Groups[0].State == state })
 }
 
 // meddle sends what a member may send while its group rebalances.
@@ -120,7 +118,7 @@ func (g *group) meddle(m *member) {
 func (g *group) rebalance(first *member, join *exchange) {
 	joins := make([]*exchange, len(g.members))
 	if first != nil && len(g.members) > 1 {
-		g.awaitRebalance()
+		g.awaitState("PreparingRebalance")
 	}
 	for _, m := range g.members {
 		if m != first {
@@ -261,7 +259,12 @@ func walkGroup(s *scene) {
 		},
 		"sync with a wrong protocol": func() {
 			r := g.syncRequest(g.someone())
-			*pick(s, &r.Protocol, &r.ProtocolType) = pick(s, new("other"), nil)
+			*pick(s, &r.Protocol, &r.ProtocolType) = new("other")
+			s.send(r)
+		},
+		"sync without a protocol": func() {
+			r := g.syncRequest(g.someone())
+			r.Version, r.Protocol = 5, nil
 			s.send(r)
 		},
 		"invalid session timeout": badJoin(func(r *kmsg.JoinGroupRequest) {

@@ -206,6 +206,34 @@ var probes = map[string]func(*scene){
 		r.Version, r.ValidateOnly = 7, true
 		s.send(r)
 	},
+	"expired transaction": func(s *scene) {
+		g, p := s.newGroup(), &producer{scene: s, transactionalID: new(s.newName())}
+		r := p.initRequest(-1, -1)
+		r.TransactionTimeoutMillis = 1
+		response := s.send(r).(*kmsg.InitProducerIDResponse)
+		p.id, p.epoch = response.ProducerID, response.ProducerEpoch
+		p.addGroup(g)
+		awaitBoth(s, "the abort", p.describeRequest(),
+			func(r *kmsg.DescribeTransactionsResponse) bool {
+				return r.TransactionStates[0].State == "CompleteAbort"
+			})
+		s.send(p.describeRequest())
+		p.tryEverything(g)
+		p.init(p.id, p.epoch)
+		p.tryEverything(g)
+	},
+	"expired member": func(s *scene) {
+		g := s.newGroup()
+		s.send(g.commitRequest(&member{}, g.partition()))
+		m := &member{instance: new("static"), metadata: g.subscription()}
+		r := g.joinRequest(m)
+		r.SessionTimeoutMillis = 6000
+		response := s.send(r).(*kmsg.JoinGroupResponse)
+		m.id, g.generation = response.MemberID, response.Generation
+		g.awaitState("Empty")
+		g.impersonate(m)
+		g.describe()
+	},
 	"refused producer": func(s *scene) {
 		to, p := s.newPartition(), s.newProducer(new(s.newName()))
 		p.write(to)

@@ -191,7 +191,7 @@ func walkRecords(s *scene) {
 		"fetch with a small limit": func() {
 			p := some()
 			r := s.fetchRequest(p, s.someOffset(p))
-			*pick(s, &r.MaxBytes, &r.Topics[0].Partitions[0].PartitionMaxBytes) = 1
+			*pick(s, &r.MaxBytes, &r.Topics[0].Partitions[0].PartitionMaxBytes) = 1 + s.Int32N(900)
 			s.send(r)
 		},
 		"fetch that waits in vain": func() {
