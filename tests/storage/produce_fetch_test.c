@@ -115,6 +115,21 @@ static void only_a_wrong_crc_is_worth_a_retry(void **state)
     assert_int_equal(rig_produce(rig, "t", 0, batch)->error_code, KAFKA_ERROR_CORRUPT_MESSAGE);
 }
 
+static void a_transactional_batch_needs_a_transactional_id(void **state)
+{
+    struct broker_rig *rig = *state;
+    struct batch header = batch_new(RIG_NOW_MS);
+    struct batch_builder builder;
+    struct span batch;
+    header.attributes = BATCH_TRANSACTIONAL;
+    header.producer_id = header.base_sequence = header.producer_epoch = 0;
+    batch_builder_init(&builder, &header, rig->log.memory, SMALL_LOG_BATCH);
+    assert_false(batch_builder_append(&builder, &(struct record){.timestamp_ms = RIG_NOW_MS}));
+    assert_false(batch_builder_finish(&builder, COMPRESSION_NONE, NULL, NULL, &batch));
+    assert_int_equal(rig_produce(rig, "t", 0, batch)->error_code,
+                     KAFKA_ERROR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
+}
+
 static void an_error_without_a_response_is_passed_to_the_connection(void **state)
 {
     struct broker_rig *rig = *state;
@@ -479,6 +494,7 @@ int main(void)
         WITH_RIG(every_bad_record_of_a_batch_is_named),
         WITH_RIG(a_malformed_record_with_a_valid_crc_is_refused),
         WITH_RIG(only_a_wrong_crc_is_worth_a_retry),
+        WITH_RIG(a_transactional_batch_needs_a_transactional_id),
         WITH_RIG(an_error_without_a_response_is_passed_to_the_connection),
         WITH_RIG(min_bytes_waits_only_at_the_end_of_the_partition),
         WITH_RIG(only_the_first_partition_may_exceed_a_limit),

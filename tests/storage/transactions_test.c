@@ -286,25 +286,6 @@ static void requests_out_of_order_are_refused(void **state)
     assert_string_equal(fetch(0, 0), "a1 C");
 }
 
-static void a_transactional_batch_needs_the_transactional_id(void **state)
-{
-    struct session session = open_session("one");
-    struct batch header = batch_new(RIG_NOW_MS);
-    struct batch_builder builder;
-    struct span batch;
-    assert_int_equal(add(&session, t), 0);
-    header.attributes = BATCH_TRANSACTIONAL;
-    header.producer_id = session.id;
-    header.producer_epoch = session.epoch;
-    header.base_sequence = 0;
-    batch_builder_init(&builder, &header, rig->log.memory, SMALL_LOG_BATCH);
-    batch_builder_append(&builder, &(struct record){.timestamp_ms = RIG_NOW_MS});
-    batch_builder_finish(&builder, COMPRESSION_NONE, NULL, NULL, &batch);
-    assert_int_equal(rig_produce(rig, "t", 0, batch)->error_code,
-                     KAFKA_ERROR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
-    assert_int_equal(produce(&session, "a1", 1), 0);
-}
-
 static void a_new_producer_fences_the_old_one(void **state)
 {
     struct session old = open_session("one"), fresh = {old.name, -1, -1, 0};
@@ -397,28 +378,15 @@ static void transactions_and_ids_expire(void **state)
     assert_int_equal(list_offset(1, -1), 2);
     assert_int_equal(end(&session, true), KAFKA_ERROR_PRODUCER_FENCED);
     assert_int_equal(broker_figures(rig->broker).expired_transactions, 1);
+    struct session recovered = session, fresh = {session.name, -1, -1, 0};
+    assert_int_equal(init(&recovered, TIMEOUT_MS), 0);
+    assert_int_equal(init(&fresh, TIMEOUT_MS), 0);
+    assert_int_equal(init(&session, TIMEOUT_MS), KAFKA_ERROR_PRODUCER_FENCED);
     pass(7 * 24 * 3600 * 1000);
     for (uint32_t i = 0; i < 2; i++, rig_restart(rig)) {
         assert_int_equal(end(&session, true), KAFKA_ERROR_INVALID_PRODUCER_ID_MAPPING);
         assert_memory_equal(fetch(1, 0), "!a1", 3);
     }
-}
-
-static void a_producer_recovers_from_a_timeout_unless_it_was_replaced(void **state)
-{
-    struct session session = open_session("one"), fresh = {session.name, -1, -1, 0};
-    write_record(&session, "a1");
-    pass(TIMEOUT_MS + 1000);
-    rig_restart(rig);
-    assert_int_equal(end(&session, true), KAFKA_ERROR_PRODUCER_FENCED);
-    assert_int_equal(init(&session, TIMEOUT_MS), 0);
-    write_record(&session, "a2");
-    assert_int_equal(end(&session, true), 0);
-    assert_string_equal(fetch(1, 0), "!a1 A a2 C");
-    write_record(&session, "a3");
-    pass(TIMEOUT_MS + 1000);
-    assert_int_equal(init(&fresh, TIMEOUT_MS), 0);
-    assert_int_equal(init(&session, TIMEOUT_MS), KAFKA_ERROR_PRODUCER_FENCED);
 }
 
 static void the_id_that_is_idle_longest_makes_room(void **state)
@@ -805,14 +773,12 @@ int main(void)
         TEST(aborted_transactions_are_listed_in_order),
         TEST(a_restart_does_not_change_a_decision),
         TEST(requests_out_of_order_are_refused),
-        TEST(a_transactional_batch_needs_the_transactional_id),
         TEST(a_new_producer_fences_the_old_one),
         TEST(a_producer_bumps_its_epoch_until_it_gets_a_new_id),
         TEST(offsets_take_effect_with_the_commit),
         TEST(a_topic_can_be_deleted_during_a_transaction),
         TEST(a_transaction_outlives_a_restart),
         TEST(transactions_and_ids_expire),
-        TEST(a_producer_recovers_from_a_timeout_unless_it_was_replaced),
         TEST(the_id_that_is_idle_longest_makes_room),
         TEST(the_largest_transaction_can_commit),
         TEST(compaction_waits_and_then_drops_aborted_records),

@@ -53,8 +53,9 @@ def check(tree, hosts=None):
 
 def check_lines(path, text, hosts):
     problems = []
+    has_tabs = path.rsplit("/", 1)[-1] in FILES_WITH_TABS or path.endswith((".go", "/go.mod"))
     for line, content in numbered(text):
-        if "\t" in content and path.rsplit("/", 1)[-1] not in FILES_WITH_TABS:
+        if "\t" in content and not has_tabs:
             problems.append(Problem(path, line, "a tab: indent with spaces"))
         if content != content.rstrip():
             problems.append(Problem(path, line, "white space at the end of the line"))
