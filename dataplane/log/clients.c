@@ -787,9 +787,8 @@ void clients_add(struct clients *clients, struct connection *connection,
     LINK_INSERT(client, &clients->all);
     clients->figures.connections++;
     clients->figures.open++;
-    uint64_t pinned_max =
-        address ? partitions_memory(clients->options.store->partitions).size / PINNED_SHARE : 0;
-    connection->zero_copy_limit = pinned_max < UINT32_MAX ? (uint32_t)pinned_max : UINT32_MAX;
+    size_t pinned_max = partitions_memory(clients->options.store->partitions).size / PINNED_SHARE;
+    connection->zero_copy_limit = address ? (uint32_t)MIN(pinned_max, UINT32_MAX) : 0;
     connection_use(connection, &connection_user, client);
     connection_receive(connection, true);
     expect_something(client);

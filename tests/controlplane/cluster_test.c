@@ -284,7 +284,7 @@ static void pass(struct simulation *simulation, uint32_t ms)
 static struct actor *submit_over_slow_links(struct simulation *simulation, uint64_t seed,
                                             enum flaw flaw)
 {
-    simulation_init(simulation, seed, flaw, 3 + seed % 2 * 2);
+    simulation_init(simulation, seed, flaw, seed % 2 ? 5 : 3);
     pass(simulation, 2000);
     struct actor *leader = simulation_leader(simulation);
     assert_non_null(leader);

@@ -11,7 +11,6 @@
 #include "tests/test.h"
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown)
-
 #define TIMEOUT_MS 60000
 #define LARGE      100000u // bytes: two such records fill a segment
 
