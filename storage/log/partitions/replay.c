@@ -355,7 +355,7 @@ static uint32_t find_current(const struct directory *directory, const struct ent
     for (uint32_t i = 0; i < count; i++)
         if (is_current(directory, batches[i]))
             batches[kept++] = batches[i];
-    qsort(batches, kept, sizeof(*batches), by_place);
+    qsort(batches, kept, sizeof(const struct entry_batch *), by_place);
     return kept;
 }
 
@@ -421,8 +421,8 @@ static enum error init(struct replay *replay, struct partitions *partitions)
     *replay = (struct replay){
         .partitions = partitions,
         .recovery = {.journal = partitions->journal, .apply = apply_frame},
-        .held = calloc(size / sizeof(struct entry_batch), sizeof(*replay->held)),
-        .known = calloc(size / sizeof(struct entry_batch), sizeof(*replay->known)),
+        .held = calloc(size / sizeof(struct entry_batch), sizeof(const struct entry_batch *)),
+        .known = calloc(size / sizeof(struct entry_batch), sizeof(const struct entry_batch *)),
         .cut = calloc(partitions->layout->partition_max, sizeof(*replay->cut)),
         .kept = calloc(partitions->layout->partition_max, sizeof(*replay->kept)),
         .writes = calloc(WRITES, sizeof(*replay->writes)),
