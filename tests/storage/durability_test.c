@@ -133,6 +133,37 @@ static void a_power_cut_takes_at_most_one_interval(void **state)
     small_log_close(&log);
 }
 
+// Returns true if a flush has emptied the disk's cache of records that are `age_ms` old.
+static bool is_flushed_at(struct small_log *log, uint32_t value_size, uint64_t age_ms)
+{
+    struct store_append one;
+    append(log, value_size, &one);
+    small_log_settle(log);
+    assert_true(log->disk->cache_count > 0);
+    clock_ms += age_ms;
+    small_log_settle(log);
+    const bool is_flushed = log->disk->cache_count == 0;
+    clock_ms += 1000;
+    small_log_settle(log);
+    return is_flushed;
+}
+
+static void large_batches_are_flushed_early_at_a_limited_rate(void **state)
+{
+    const struct store_topic topic = {.durability = STORE_PROCESS_CRASH,
+                                      .retention_ms = UINT64_MAX,
+                                      .retention_bytes = UINT64_MAX};
+    struct small_log log;
+    small_log_open(&log, DISK_SIZE, &topic);
+    log.now_ms = now_ms;
+    log.flush_ms = 1000;
+    small_log_restart(&log, true);
+    assert_true(is_flushed_at(&log, PLACED, 40));
+    assert_false(is_flushed_at(&log, PLACED, 39));
+    assert_false(is_flushed_at(&log, SMALL, 400));
+    small_log_close(&log);
+}
+
 static void a_batch_of_16_kb_is_written_once_and_with_its_frame(void **state)
 {
     struct small_log log;
@@ -263,6 +294,7 @@ int main(void)
         cmocka_unit_test(what_does_not_last_yet_is_not_read),
         cmocka_unit_test(acknowledgements_continue_during_a_flush_up_to_a_limit),
         cmocka_unit_test(a_power_cut_takes_at_most_one_interval),
+        cmocka_unit_test(large_batches_are_flushed_early_at_a_limited_rate),
         cmocka_unit_test(a_batch_of_16_kb_is_written_once_and_with_its_frame),
         cmocka_unit_test(stale_bytes_after_an_unflushed_batch_are_cleared),
         cmocka_unit_test(a_torn_frame_does_not_come_back),

@@ -18,6 +18,11 @@
 #define SATURATED_QUEUE_SHARE   8u // large batches that are still being written
 #define SATURATED_BACKLOG_SHARE 2u // takes the place of BACKLOG_START
 
+// Below saturation that pause is most of a producer's p99, so a small backlog starts a flush too.
+// Its minimum age limits the rate of such flushes.
+#define EARLY_BACKLOG_SHARE 32u
+#define EARLY_AGE_MS        40u
+
 // Returns true if the segment that will be taken next was freed in these positions of the journal.
 static bool next_segment_freed_between(const struct journal *journal, uint64_t from, uint64_t until)
 {
@@ -81,6 +86,7 @@ static bool is_due(const struct journal *journal)
     uint64_t size = journal->layout.journal_size;
     bool is_saturated = journal->placed - journal->written.placed >= size / SATURATED_QUEUE_SHARE;
     return backlog >= (is_saturated ? size / SATURATED_BACKLOG_SHARE : BACKLOG_START * size) ||
+           (backlog >= size / EARLY_BACKLOG_SHARE && until_age_ms(journal, EARLY_AGE_MS) == 0) ||
            journal_flush_due_ms(journal) == 0 ||
            next_segment_freed_between(journal, journal->flushed, journal->written.position) ||
            next_segment_freed_between(journal, journal->announced, journal->written.sealed);
