@@ -14,6 +14,8 @@
 #define SHARE_PART 8U // of the spare memory, while all of it is spare
 #define GUESS_PART 4U // of that share
 #define GUESS_MAX  (2U << 20)
+#define EARLY_SIZE (1U << 20)
+#define EARLY_PART 16U // of the memory
 
 static uint64_t excess(uint64_t value, uint64_t limit)
 {
@@ -61,6 +63,17 @@ uint32_t receive_window_start(struct receive_window *window, const struct receiv
     return window->reserved_bytes;
 }
 
+// Guesses that a body with a length will need a large window, because TCP's slow start takes a
+// round trip longer behind a growing one. A slow sender holds that credit until its body ends, so
+// only a worker that uses little memory guesses.
+static bool deserves_early_credit(const struct receive_link *link, const struct memory_usage *usage,
+                                  const struct receive_progress *progress)
+{
+    bool is_near = link->round_trip_ns > 0 && link->round_trip_ns < SLACK_NS;
+    return !is_near && progress->unread_bytes != UINT64_MAX && progress->waiting_bytes == 0 &&
+           usage->used_bytes < usage->limit_bytes / EARLY_PART;
+}
+
 static void measure(struct receive_window *window, struct receive_link *link,
                     const struct memory_usage *usage, const struct receive_progress *progress)
 {
@@ -74,6 +87,8 @@ static void measure(struct receive_window *window, struct receive_link *link,
     uint64_t total = (uint64_t)window->total_bytes + progress->read_bytes;
     window->total_bytes = (uint32_t)MIN(total, link->max_bytes);
     uint32_t needed = (uint32_t)MIN(GAIN * bytes, link->max_bytes);
+    if (deserves_early_credit(link, usage, progress))
+        window->target_bytes = MAX(window->target_bytes, MIN(EARLY_SIZE, link->max_bytes));
     // While data waits, the owner limits the rate, and a larger window would only hold more.
     if (progress->waiting_bytes > 0 || needed <= link->initial_bytes)
         return;

@@ -97,7 +97,7 @@ static void a_window_follows_the_rate_up_and_down(void **state)
 static void a_new_stream_starts_with_what_a_distant_link_has_learned(void **state)
 {
     begin(512 << 20, FAR_NS);
-    assert_int_equal(download(100000), 3);
+    assert_int_equal(download(100000), 2);
     assert_int_equal(download(100000), 1);
     usage.used_bytes = usage.limit_bytes / 2;
     assert_int_equal(open_stream(UNKNOWN).credit, INITIAL);
@@ -120,6 +120,21 @@ static void quiet_streams_leave_memory_to_a_download(void **state)
         transfer(&feed, 1000000, UINT32_MAX);
         assert_in_range(download(3000000), 1, 5);
     }
+}
+
+static void slow_senders_get_early_credit_from_a_small_part_of_the_memory(void **state)
+{
+    begin(512 << 20, FAR_NS);
+    for (int i = 0; i < 5000; i++) {
+        struct stream upload = open_stream(5000000);
+        move(&upload, 1000, 1000);
+        assert_true(i > 0 || upload.credit >= 1 << 20);
+    }
+    assert_in_range(usage.reserved_bytes, 1, usage.limit_bytes / 15);
+    assert_in_range(download(3000000), 1, 6);
+    begin(512 << 20, 100 * NANOSECONDS_PER_MICROSECOND);
+    struct stream nearby = open_stream(5000000);
+    assert_int_equal(move(&nearby, 1000, 1000), 0);
 }
 
 static void a_window_does_not_grow_while_data_waits(void **state)
@@ -190,6 +205,7 @@ int main(void)
         cmocka_unit_test(a_new_stream_starts_with_what_a_distant_link_has_learned),
         cmocka_unit_test(small_bodies_on_a_near_link_need_no_credit),
         cmocka_unit_test(quiet_streams_leave_memory_to_a_download),
+        cmocka_unit_test(slow_senders_get_early_credit_from_a_small_part_of_the_memory),
         cmocka_unit_test(a_window_does_not_grow_while_data_waits),
         cmocka_unit_test(all_credit_is_reserved_and_bounded_and_no_stream_starves),
     };
