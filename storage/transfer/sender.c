@@ -53,6 +53,7 @@ struct receipt {
     struct job *job;
     uint64_t offset;
     uint32_t size;
+    bool has_key;
 };
 
 struct producer {
@@ -169,6 +170,10 @@ static void on_delivery(rd_kafka_t *client, const rd_kafka_message_t *message, v
     if (message->err && job->has_large && job->kind != PRODUCER_UNBATCHED &&
         producer->breaks >= BREAKS_MAX)
         fail_job(job, JOB_REFUSED, "the target closes the connection");
+    else if (message->err == RD_KAFKA_RESP_ERR_INVALID_RECORD && !receipt->has_key)
+        fail_job(job, JOB_REFUSED,
+                 "invalid record without a key; if the target topic is compacted, change its "
+                 "cleanup.policy or set on-refused: skip");
     else if (message->err)
         fail_job(job, result_of(message->err), rd_kafka_err2str(message->err));
     else if (receipt == &job->receipts[job->acked]) { // only an unbroken prefix counts
@@ -331,7 +336,10 @@ static void produce_records(struct sender *sender, rd_kafka_t *client, rd_kafka_
         if (job->is_cut)
             return;
         struct receipt *receipt = &job->receipts[job->sent];
-        *receipt = (struct receipt){.job = job, .offset = (uint64_t)record.offset, .size = size};
+        *receipt = (struct receipt){.job = job,
+                                    .offset = (uint64_t)record.offset,
+                                    .size = size,
+                                    .has_key = record.key.data};
         if (job->sent == 0)
             job->offset = receipt->offset;
         rd_kafka_resp_err_t refusal = produce(client, topic, &record, receipt);

@@ -218,13 +218,13 @@ static void warn_refused(const char *message, const char *topic, rd_kafka_resp_e
 static rd_kafka_resp_err_t raise_limits(struct target_admin *admin,
                                         const rd_kafka_ConfigEntry_t **entries, size_t count)
 {
-    const uint32_t batch = TARGET_BIT(TARGET_BATCH_BYTES);
     uint32_t raised = target_settings_compare(&admin->check.source, &admin->check.target) &
                       ~(TARGET_BIT(TARGET_PARTITIONS) | TARGET_BIT(TARGET_POLICY));
     rd_kafka_resp_err_t error = raised ? alter_topic(admin, raised, entries, count) : 0;
-    // Many targets cap the size of a batch. That must not keep the retention from being raised.
-    if (is_refusal(error) && (raised & batch) && raised != batch)
-        error = alter_topic(admin, raised & ~batch, entries, count);
+    // Many targets cap the size of a batch. Such caps must not keep the retention from being
+    // raised.
+    if (is_refusal(error) && (raised & TARGET_REFUSING) && (raised & ~TARGET_REFUSING))
+        error = alter_topic(admin, raised & ~TARGET_REFUSING, entries, count);
     if (!is_refusal(error))
         return error;
     warn_refused("the forwarder cannot raise the limits of a new topic", admin->check.topic, error);

@@ -13,6 +13,8 @@
 #define TARGET_COMPACTS   1 // bits of TARGET_POLICY
 #define TARGET_DELETES    2
 #define TARGET_BIT(which) (1U << (which))
+// The limits by which a target refuses a record, instead of deleting it later.
+#define TARGET_REFUSING (TARGET_BIT(TARGET_BATCH_BYTES) | TARGET_BIT(TARGET_FUTURE_MS))
 
 // target_settings.c: pure.
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "storage/kafka/topics/topic_config.h"
 #include "storage/transfer/target_priv.h"
 
 const char *const target_setting_names[TARGET_SETTINGS] = {
@@ -13,6 +14,7 @@ const char *const target_setting_names[TARGET_SETTINGS] = {
     [TARGET_TOMBSTONE_MS] = "delete.retention.ms",
     [TARGET_COMPACTION_LAG_MS] = "min.compaction.lag.ms",
     [TARGET_BATCH_BYTES] = "max.message.bytes",
+    [TARGET_FUTURE_MS] = "message.timestamp.after.max.ms",
     [TARGET_UNKNOWN] = "unknown",
 };
 
@@ -25,6 +27,8 @@ struct target_settings target_settings_of(const struct store_topic *topic,
                                           const struct store_limits *limits)
 {
     bool deletes = !topic->compacted || topic->expires;
+    struct topic_settings settings;
+    topic_settings_load(&settings, topic);
     return (struct target_settings){{
         [TARGET_PARTITIONS] = topic->partitions,
         [TARGET_POLICY] = (topic->compacted ? TARGET_COMPACTS : 0) | (deletes ? TARGET_DELETES : 0),
@@ -34,6 +38,7 @@ struct target_settings target_settings_of(const struct store_topic *topic,
         [TARGET_COMPACTION_LAG_MS] = limit_of(topic->compaction_lag_min_ms),
         [TARGET_BATCH_BYTES] =
             topic->batch_size_max ? topic->batch_size_max : limits->batch_size_max,
+        [TARGET_FUTURE_MS] = topic_settings_time_limit_ms(&settings, TOPIC_TIMESTAMP_AFTER_MAX_MS),
     }};
 }
 
@@ -52,7 +57,7 @@ void target_settings_parse(struct target_settings *settings, const char *name, c
                                           (strstr(value, "delete") ? TARGET_DELETES : 0);
     char *end;
     int64_t number = strtoll(value, &end, 10);
-    for (enum target_setting i = TARGET_RETENTION_MS; i <= TARGET_BATCH_BYTES; i++)
+    for (enum target_setting i = TARGET_RETENTION_MS; i < TARGET_UNKNOWN; i++)
         if (end != value && !*end && strcmp(name, target_setting_names[i]) == 0)
             settings->values[i] = number < 0 ? TARGET_UNLIMITED : number;
 }
@@ -86,6 +91,7 @@ uint32_t target_settings_compare(const struct target_settings *source,
         [TARGET_TOMBSTONE_MS] = shared & TARGET_COMPACTS,
         [TARGET_COMPACTION_LAG_MS] = shared & TARGET_COMPACTS,
         [TARGET_BATCH_BYTES] = true,
+        [TARGET_FUTURE_MS] = true,
     };
     uint32_t differences = 0;
     for (enum target_setting i = 0; i < TARGET_SETTINGS; i++)

@@ -145,8 +145,8 @@ static uint32_t find_differences(const struct target_check *check,
     if (check->result != CHECK_DESCRIBED)
         return check->result == CHECK_OPAQUE ? TARGET_BIT(TARGET_UNKNOWN) : 0;
     uint32_t differences = target_settings_compare(&check->source, &check->target);
-    if (config->on_refused != CONFIG_FORWARDER_SKIP) // a large record then stops its partition
-        differences &= ~TARGET_BIT(TARGET_BATCH_BYTES);
+    if (config->on_refused != CONFIG_FORWARDER_SKIP) // a refused record then stops its partition
+        differences &= ~TARGET_REFUSING;
     return differences;
 }
 

@@ -110,6 +110,7 @@ enum target_setting {
     TARGET_TOMBSTONE_MS,
     TARGET_COMPACTION_LAG_MS,
     TARGET_BATCH_BYTES,
+    TARGET_FUTURE_MS,
     TARGET_UNKNOWN, // the target does not report the settings
     TARGET_SETTINGS,
 };

@@ -98,7 +98,8 @@ class Forwarding(JavaTest):
                            "brief": {"cleanup.policy": "delete"},
                            "long": {"cleanup.policy": "delete", "retention.ms": "172800000"}
                            }.items():
-            expected = {**own, "max.message.bytes": "2093056"}
+            expected = {**own, "max.message.bytes": "2093056",
+                        "message.timestamp.after.max.ms": str(2**63 - 1)}
             wait_until(lambda: self.settings(ADMIN, f"edge.t-{topic}") == expected, 20, expected)
         self.assertEqual(set(), self.differences())
 

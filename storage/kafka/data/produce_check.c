@@ -23,12 +23,6 @@ struct rules {
     const char *further; // for broker_record_rules.check(), or NULL
 };
 
-static int64_t time_limit_ms(const struct topic_settings *settings, enum topic_key key)
-{
-    return settings
-        ->values[topic_settings_has(settings, key) ? key : TOPIC_TIMESTAMP_DIFFERENCE_MAX_MS];
-}
-
 static struct rules rules_of(const struct broker_context *broker, const struct store_topic *topic)
 {
     struct rules rules = {.needs_keys = topic->compacted};
@@ -39,8 +33,8 @@ static struct rules rules_of(const struct broker_context *broker, const struct s
         return rules;
     struct topic_settings settings;
     topic_settings_load(&settings, topic);
-    int64_t before_ms = time_limit_ms(&settings, TOPIC_TIMESTAMP_BEFORE_MAX_MS);
-    int64_t after_ms = time_limit_ms(&settings, TOPIC_TIMESTAMP_AFTER_MAX_MS);
+    int64_t before_ms = topic_settings_time_limit_ms(&settings, TOPIC_TIMESTAMP_BEFORE_MAX_MS);
+    int64_t after_ms = topic_settings_time_limit_ms(&settings, TOPIC_TIMESTAMP_AFTER_MAX_MS);
     int64_t now_ms = broker_unix_ms(broker);
     rules.limits_time = before_ms < INT64_MAX || after_ms < INT64_MAX;
     if (__builtin_sub_overflow(now_ms, before_ms, &rules.earliest_ms))

@@ -94,6 +94,14 @@ static inline bool topic_settings_has(const struct topic_settings *settings, enu
     return settings->given >> key & 1;
 }
 
+// Returns the limit before or after the broker's time. The older key applies unless `key` is set.
+static inline int64_t topic_settings_time_limit_ms(const struct topic_settings *settings,
+                                                   enum topic_key key)
+{
+    return settings
+        ->values[topic_settings_has(settings, key) ? key : TOPIC_TIMESTAMP_DIFFERENCE_MAX_MS];
+}
+
 // Sets every key to its default.
 void topic_settings_init(struct topic_settings *settings);
 

@@ -147,6 +147,14 @@ class Forwarding(TransferTest):
         wait_until(lambda: self.status(source)["records"] == 1 and self.differences(source) ==
                    {("orders", "cleanup.policy", "compact", "delete")}, 90, "the difference")
 
+    def test_a_record_without_a_key_names_the_compacted_target(self):
+        target = self.new_target().start(resolved=False)
+        target.ctl("topic", "create", "orders", "--compacted")
+        source = self.start_broker(size="64MiB", forward=forwarder())
+        self.produce("orders", "1\n")
+        self.wait_for_error(source, "without a key; if the target topic is compacted, change its "
+                                    "cleanup.policy or set on-refused: skip")
+
     def test_a_record_that_is_too_large(self):
         self.new_target().start(resolved=False)
         self.here.run("/usr/bin/python3", "-c", CREATE_ORDERS, "1500000")

@@ -48,6 +48,7 @@ static void only_differences_that_lose_records_count(void **state)
          "delete.retention.ms min.compaction.lag.ms "},
         {"min.compaction.lag.ms=1", "delete.retention.ms=0", 2, ""},
         {"max.message.bytes=2000000", "", 2, "max.message.bytes "},
+        {"", "message.timestamp.after.max.ms=3600000", 2, "message.timestamp.after.max.ms "},
     };
     for (size_t i = 0; i < COUNT_OF(rows); i++) {
         const struct target_settings source = settings_of(rows[i].source, 2);
