@@ -10,6 +10,7 @@
 #define POST(target) "2> POST " target, "a< POST *", "a> 200", "2< 200"
 #define REST         "  - {name: rest, backend: app}"
 #define TRUSTING     "trusted-proxies: [127.0.0.1/32],"
+#define GRPC         "\nContent-Type: application/grpc"
 #define HTTPS        "\nX-Forwarded-Proto: https"
 
 // NOLINTBEGIN(bugprone-suspicious-missing-comma): steps are joined from macros
@@ -35,6 +36,9 @@ static const struct cache_trace traces[] = {
                MISS("/items/1"), "1> GET /items/2", "1< 200\n\nold"}},
     {"a request without a route", .listener = "backend: app,", .route = "methods: [GET], cache: on",
      .steps = {STORE("/a"), POST("/a"), MISS("/a")}},
+    {"a gRPC call invalidates nothing, unless the server takes it for something else",
+     .steps = {STORE("/a"), "2> POST /a" GRPC, "a< POST *", "a> 200" GRPC "\ngrpc-status: 0",
+               "2< 200", "1> GET /a", "1< 200\n\nold", POST("/a" GRPC), MISS("/a")}},
     {"another listener",
      .listener = "request-headers: [{name: X-A, value: b}],", .has_other_listener = true,
      .steps = {STORE("/a"), "9> POST /a", "a< POST /a\n!X-A*", "a> 200", "9< 200", MISS("/a")}},

@@ -1,8 +1,10 @@
 // Invalidation by unsafe methods (RFC 9111 section 4.4).
 
+#include "base/bytes/span_text.h"
 #include "base/config/features/authentication/authentication.h"
 #include "base/config/model/listeners.h"
 #include "dataplane/stream/cache/cache_priv.h"
+#include "dataplane/stream/http/grpc.h"
 
 static struct span url_of(const struct cache_key *key)
 {
@@ -91,20 +93,28 @@ static void invalidate_route(void *context, const struct config_http_route *rout
     }
 }
 
+// Returns the path of the URL in `self->header`, or an empty span if that is not on this host.
+static struct span path_in_header(const struct invalidation *self,
+                                  uint8_t url[static CACHE_KEY_SIZE_MAX])
+{
+    static const struct config_http_route plain_route;
+    const struct cache_request request = {.message = &self->direct, .route = &plain_route};
+    struct cache_key key;
+    if (!build_key(self, &request, url, &key))
+        return span_of(url, 0);
+    return span_until(span_of(url + key.target_at, key.target_end - key.target_at), "?");
+}
+
+// No key is built for the request's own URL unless one of its routes caches.
 static void invalidate_url(struct invalidation *self, const struct http_message *message,
                            const char *header)
 {
     self->message = message;
     self->header = header;
-    static const struct config_http_route plain_route;
-    const struct cache_request request = {.message = &self->direct, .route = &plain_route};
     uint8_t url[CACHE_KEY_SIZE_MAX];
-    struct cache_key key;
-    if (!build_key(self, &request, url, &key))
+    const struct span path = header ? path_in_header(self, url) : http_path(&self->direct);
+    if (path.size == 0)
         return;
-    struct span path = span_of(url + key.target_at, key.target_end - key.target_at);
-    const uint8_t *query = memchr(path.data, '?', path.size);
-    path.size = query ? (size_t)(query - path.data) : path.size;
     router_visit_url(self->exchange->env->router, http_part(&self->direct, self->direct.authority),
                      path, invalidate_route, self);
     const struct http_stream *stream = &self->exchange->stream;
@@ -115,6 +125,9 @@ static void invalidate_url(struct invalidation *self, const struct http_message 
 void invalidate_for_response(struct exchange *exchange, const struct http_message *response)
 {
     if (!cache_invalidates(&exchange->stream.request, response->status))
+        return;
+    // The path of a gRPC call names a method, which has no representation to store.
+    if (exchange->stream.grpc && grpc_has_content_type(response))
         return;
     struct invalidation self = {exchange, .direct = *http_stream_original(&exchange->stream)};
     self.direct.known &= ~CACHE_FORWARDING_FIELDS;
