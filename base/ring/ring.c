@@ -17,7 +17,9 @@
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "base/os/shortage.h"
+#include "base/ring/alarm_priv.h"
 #include "base/ring/file_call_priv.h"
+#include "base/ring/quiet_send_priv.h"
 #include "base/ring/setup_priv.h"
 
 #define GROUPS_MAX      8
@@ -52,6 +54,8 @@ struct ring {
     const uint8_t *pinned; // in pieces of PIN_PIECE; borrowed
     size_t pinned_size;
     struct file_calls file_calls;
+    struct quiet_sends quiet;
+    struct alarm alarm;
 };
 
 // Takes the result of io_uring_enter(). Without memory, the kernel leaves entries in the queue.
@@ -160,6 +164,8 @@ void ring_destroy(struct ring *ring)
 {
     if (!ring)
         return;
+    if (ring->quiet.used) // their callers may count them as sent
+        ring_submit(ring);
     io_uring_queue_exit(&ring->uring);
     for (uint16_t group = 0; group < ring->group_count; group++)
         free(ring->groups[group].shared);
@@ -192,6 +198,7 @@ static uint32_t call_back(struct ring *ring)
         if (*ring->now_ns - last_ns > GAP_NS)
             collect(ring);
     }
+    const uint32_t confirmed = quiet_sends_confirm(&ring->quiet, &ring->uring);
     io_uring_for_each_cqe(&ring->uring, head, entry)
     {
         struct ring_operation *operation = io_uring_cqe_get_data(entry);
@@ -200,7 +207,7 @@ static uint32_t call_back(struct ring *ring)
             operation->done(operation, entry->res, entry->flags);
     }
     io_uring_cq_advance(&ring->uring, count);
-    return count;
+    return confirmed + count;
 }
 
 uint32_t ring_gather(struct ring *ring, uint32_t count, uint64_t wait_ns)
@@ -216,15 +223,27 @@ uint32_t ring_gather(struct ring *ring, uint32_t count, uint64_t wait_ns)
     return call_back(ring);
 }
 
+// The kernel's flags show whether it has completions, so a thread need not enter it to find out.
+static bool kernel_has_work(const struct ring *ring)
+{
+    return io_uring_sq_ready(&ring->uring) > 0 ||
+           IO_URING_READ_ONCE(*ring->uring.sq.kflags) & (IORING_SQ_TASKRUN | IORING_SQ_CQ_OVERFLOW);
+}
+
 uint32_t ring_turn(struct ring *ring, uint64_t wait_ns)
 {
-    if (wait_ns > 0)
-        return ring_gather(ring, 1, wait_ns);
-    // The kernel's flags show whether it has completions, so a polling thread need not enter it.
-    if (io_uring_sq_ready(&ring->uring) > 0 ||
-        IO_URING_READ_ONCE(*ring->uring.sq.kflags) & (IORING_SQ_TASKRUN | IORING_SQ_CQ_OVERFLOW))
+    if (wait_ns > 0) {
+        const bool has_alarm = ring->now_ns && alarm_set(&ring->alarm, &ring->uring, wait_ns);
+        return ring_gather(ring, 1, has_alarm ? UINT64_MAX : wait_ns);
+    }
+    if (kernel_has_work(ring))
         finish_submitting(ring, io_uring_submit_and_get_events(&ring->uring));
     return call_back(ring);
+}
+
+bool ring_is_idle(const struct ring *ring)
+{
+    return !kernel_has_work(ring) && io_uring_cq_ready(&ring->uring) == 0;
 }
 
 void ring_submit(struct ring *ring)
@@ -242,7 +261,8 @@ void ring_look(struct ring *ring, void (*seen)(struct ring_operation *operation)
 {
     uint32_t head;
     struct io_uring_cqe *entry;
-    finish_submitting(ring, io_uring_submit_and_get_events(&ring->uring));
+    if (kernel_has_work(ring))
+        finish_submitting(ring, io_uring_submit_and_get_events(&ring->uring));
     collect(ring);
     io_uring_for_each_cqe(&ring->uring, head, entry)
     {
@@ -326,6 +346,14 @@ void ring_send(struct ring *ring, int fd, const void *data, size_t size,
                struct ring_operation *operation)
 {
     io_uring_prep_send(next_entry(ring, operation), fd, data, size, SEND_FLAGS);
+}
+
+void ring_send_quietly(struct ring *ring, int fd, const void *data, uint32_t size,
+                       struct ring_operation *operation)
+{
+    struct io_uring_sqe *entry = next_entry(ring, NULL);
+    io_uring_prep_send(entry, fd, data, size, SEND_FLAGS | MSG_DONTWAIT);
+    quiet_send_track(&ring->quiet, entry, operation);
 }
 
 void ring_send_pieces(struct ring *ring, int fd, const struct msghdr *message,

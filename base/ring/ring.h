@@ -19,7 +19,8 @@
 struct ring;
 struct statx;
 
-#define RING_WHY_SIZE 256
+#define RING_WHY_SIZE  256
+#define RING_QUIET_MAX 8U
 
 // Bits of a call back's `flags`; the number of a provided buffer is above them.
 #define RING_HAS_BUFFER 0x1u // ring_flags_buffer() is the operation's, to be given back
@@ -49,11 +50,16 @@ void ring_reserve_spares(void);
 void ring_destroy(struct ring *ring);
 
 // Starts what was asked for, waits up to `wait_ns` for something to finish, and calls back for all
-// that did. Returns for how many. 0 does not wait; UINT64_MAX waits for ever.
+// that did. Returns for how many. 0 does not wait; UINT64_MAX waits for ever. A ring with `now_ns`
+// may also return at the end of an earlier call's `wait_ns`.
 uint32_t ring_turn(struct ring *ring, uint64_t wait_ns);
 
 // The same, but waits until `count` have finished: being woken for each costs more than they do.
 uint32_t ring_gather(struct ring *ring, uint32_t count, uint64_t wait_ns);
+
+// Returns true if all operations have been started, and none has a completion. Costs no system
+// call.
+bool ring_is_idle(const struct ring *ring);
 
 // Starts the queued operations now. Their completions are handled in the next turn.
 void ring_submit(struct ring *ring);
@@ -112,8 +118,14 @@ void ring_send(struct ring *ring, int fd, const void *data, size_t size,
 void ring_send_pieces(struct ring *ring, int fd, const struct msghdr *message,
                       struct ring_operation *operation);
 
-// The same without a copy. If the call back has RING_MORE, the memory stays the kernel's until a
-// second one, the notification. Its `result` is not 0 if the kernel has copied after all.
+// Sends what the socket takes at once. A short send or an error, such as -EAGAIN, ends a wait.
+// Success does not, and is called back when the next turn has waited. At most RING_QUIET_MAX of
+// these may be in flight.
+void ring_send_quietly(struct ring *ring, int fd, const void *data, uint32_t size,
+                       struct ring_operation *operation);
+
+// Sends pieces without a copy. If the call back has RING_MORE, the memory stays the kernel's until
+// a second one, the notification. Its `result` is not 0 if the kernel has copied after all.
 void ring_send_zero_copy(struct ring *ring, int fd, const struct msghdr *message,
                          struct ring_operation *operation);
 

@@ -32,6 +32,8 @@ static const struct io_uring_restriction restrictions[] = {
     ALLOW(SENDMSG_ZC),
     ALLOW(SPLICE),
     ALLOW(STATX),
+    ALLOW(TIMEOUT),
+    ALLOW(TIMEOUT_REMOVE),
     ALLOW(WRITE),
     ALLOW(WRITE_FIXED),
     ALLOW_REGISTER(REGISTER_BUFFERS),
@@ -40,7 +42,7 @@ static const struct io_uring_restriction restrictions[] = {
     ALLOW_REGISTER(REGISTER_RING_FDS),
     ALLOW_REGISTER(UNREGISTER_RING_FDS),
     {.opcode = IORING_RESTRICTION_SQE_FLAGS_ALLOWED,
-     .sqe_flags = IOSQE_BUFFER_SELECT | IOSQE_ASYNC},
+     .sqe_flags = IOSQE_BUFFER_SELECT | IOSQE_ASYNC | IOSQE_CQE_SKIP_SUCCESS},
 };
 
 static struct io_uring spares[SPARES];

@@ -1,12 +1,15 @@
 #include "base/ring/ring.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/number.h"
 #include "base/os/clock.h"
 #include "tests/test.h"
 
@@ -208,11 +211,62 @@ static void operations_on_files_need_no_kernel_thread(void **state)
     assert_int_equal(setresuid(user, user, user), 0);
 }
 
+// More completions than the queue holds hide the failure for a turn.
+static void a_quiet_send_that_fails_is_no_success_in_an_overflow(void **state)
+{
+    struct fixture *fixture = *state;
+    static struct waited crowd[300];
+    struct outcome whole = {.operation.done = keep_result, .result = INT32_MIN}, refused = whole;
+    int fds[2];
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, fds), 0);
+    assert_int_equal(shutdown(fds[1], SHUT_WR), 0);
+    for (uint32_t i = 0; i < COUNT_OF(crowd); i++) {
+        crowd[i].polling.done = seen;
+        ring_poll_writable(fixture->ring, fds[0], &crowd[i].polling);
+    }
+    ring_send_quietly(fixture->ring, fds[1], "abc", 3, &refused.operation);
+    ring_send_quietly(fixture->ring, fds[0], "abc", 3, &whole.operation);
+    while (whole.result == INT32_MIN || refused.result == INT32_MIN)
+        ring_turn(fixture->ring, 0);
+    assert_int_equal(refused.result, -EPIPE);
+    assert_int_equal(whole.result, 3);
+    close(fds[0]);
+    close(fds[1]);
+}
+
+static void a_standing_timer_never_makes_a_wait_longer(void **state)
+{
+    uint64_t now_ns = 0;
+    struct ring *ring;
+    char why[RING_WHY_SIZE];
+    const struct ring_options options = {.submissions = 8, .completions = 128, .now_ns = &now_ns};
+    assert_int_equal(ring_create(&options, &ring, why), ERROR_NONE);
+    ring_wake(ring);
+    ring_turn(ring, 2 * LONG_NS);
+    // The first is too short for the timer. The second moves it, and the third starts it again.
+    static const uint64_t waits_ms[] = {1, 20, 20};
+    for (uint32_t i = 0; i < COUNT_OF(waits_ms); i++) {
+        const uint64_t began_ns = clock_monotonic_ns();
+        ring_turn(ring, waits_ms[i] * NANOSECONDS_PER_MILLISECOND);
+        assert_in_range(now_ns - began_ns, waits_ms[i] * NANOSECONDS_PER_MILLISECOND, LONG_NS);
+    }
+    // A longer wait relies on the timer that runs.
+    ring_wake(ring);
+    ring_turn(ring, 100 * NANOSECONDS_PER_MILLISECOND);
+    const uint64_t began_ns = now_ns;
+    ring_turn(ring, 2 * LONG_NS);
+    assert_true(now_ns - began_ns < LONG_NS);
+    ring_destroy(ring);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(operations_on_files_need_no_kernel_thread, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(a_quiet_send_that_fails_is_no_success_in_an_overflow,
+                                        set_up, tear_down),
+        cmocka_unit_test(a_standing_timer_never_makes_a_wait_longer),
         cmocka_unit_test_setup_teardown(a_turn_ends_with_the_first, set_up, tear_down),
         cmocka_unit_test_setup_teardown(gathering_waits_for_as_many_as_it_is_told, set_up,
                                         tear_down),
