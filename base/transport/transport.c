@@ -181,7 +181,8 @@ void transport_note_server_time(struct transport *transport, uint64_t time_ns)
 
 static uint32_t turn_ring(struct transport *transport, uint64_t wait_ns)
 {
-    if (transport->waiting || transport->tasks || transport->handshakes.count > 0)
+    if (transport->waiting || transport->tasks || transport->handshakes.count > 0 ||
+        sockets_need_results(transport))
         return ring_turn(transport->ring, 0);
     if (transport->gather_ns > 0 && wait_ns > transport->gather_ns) {
         uint32_t happened = ring_gather(transport->ring, GATHER_MAX, transport->gather_ns);
@@ -189,6 +190,16 @@ static uint32_t turn_ring(struct transport *transport, uint64_t wait_ns)
             return happened;
     }
     return ring_turn(transport->ring, wait_ns);
+}
+
+// A user may send again when it gets `sent`, and a request to a server leaves only in
+// sockets_ask().
+static void flush(struct transport *transport)
+{
+    transport_run_tasks(transport);
+    sockets_report_sent(transport);
+    sockets_ask(transport);
+    sockets_report_sent(transport);
 }
 
 uint32_t transport_turn(struct transport *transport, uint64_t until_ns)
@@ -217,13 +228,11 @@ uint32_t transport_turn(struct transport *transport, uint64_t until_ns)
     sockets_turn(transport);
     transport_serve_waiters(transport);
     run_tasks(&transport->delayed);
-    transport_run_tasks(transport);
-    sockets_ask(transport);
+    flush(transport);
     if (transport->handshakes.count > 0) {
         ring_submit(transport->ring); // this iteration's sends do not wait for the handshakes
         handshake_queue_run(&transport->handshakes, transport->now_ns);
-        transport_run_tasks(transport);
-        sockets_ask(transport);
+        flush(transport);
     }
     return happened;
 }

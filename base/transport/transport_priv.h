@@ -18,7 +18,16 @@
 #define LINGER_NS     (5ull * NANOSECONDS_PER_SECOND)
 #define LINGER_MAX_NS (30ull * NANOSECONDS_PER_SECOND)
 
+#define SEND_COPY_SIZE (16U << 10)
+
 struct socket_connection;
+
+// A send of socket_quiet.c.
+struct send_copy {
+    struct socket_connection *connection;
+    uint32_t size, sent;
+    bool is_resent; // the socket was full, and an ordinary send has the rest
+};
 
 struct transport {
     struct ring *ring;
@@ -49,9 +58,12 @@ struct transport {
     struct transport_counters counters;
     uint64_t measured_ns; // since when `happened` counts
     uint32_t happened;
-    uint64_t gather_ns; // how long an iteration waits for further events; 0: not at all
-    uint64_t busy_ns;   // see gather_update()
-    int32_t slow_lead;  // above 0: over three quarters of the measured requests had a slow server
+    uint64_t gather_ns;   // how long an iteration waits for further events; 0: not at all
+    uint64_t busy_ns;     // see gather_update()
+    int32_t slow_lead;    // above 0: over three quarters of the measured requests had a slow server
+    uint32_t used_copies; // a bit for each of `copies`
+    struct send_copy copies[RING_QUIET_MAX];
+    uint8_t copied_bytes[RING_QUIET_MAX][SEND_COPY_SIZE]; // resident only as far as it was used
 };
 
 // A connection on a socket, which is its own from now on; NULL: no room, and the socket is as it
@@ -66,6 +78,10 @@ void tls_connections_destroy(struct transport *transport); // what OpenSSL has o
 
 // Looks after those that wait.
 void sockets_turn(struct transport *transport);
+// Calls `sent` for the quiet sends of this iteration.
+void sockets_report_sent(struct transport *transport);
+// Returns true if a connection cannot continue without the result of a quiet send.
+bool sockets_need_results(const struct transport *transport);
 // The last thing in a turn: those that had to hear first may send.
 void sockets_ask(struct transport *transport);
 

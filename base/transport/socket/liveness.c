@@ -72,7 +72,7 @@ static void check_silence(struct timer *timer, uint64_t now_ns, void *context)
     const struct tcp_info info = read_info(self->fd);
     const uint64_t silent_ms = MIN(info.tcpi_last_ack_recv, info.tcpi_last_data_recv);
     const uint64_t limit_ms = silence_limit_ms(self);
-    if (info.tcpi_unacked == 0 && info.tcpi_notsent_bytes == 0 && !self->queue)
+    if (info.tcpi_unacked == 0 && info.tcpi_notsent_bytes == 0 && !socket_has_unsent(self))
         return; // TCP keepalive applies again
     if (silent_ms < limit_ms)
         check_again(self, limit_ms - silent_ms);

@@ -52,7 +52,8 @@ void socket_go(struct socket_connection *self)
 {
     if (self->base.breaks)
         socket_set_reset(self, true);
-    else if (self->stage == STAGE_LINGERING && !self->queue) // the kernel has all the data
+    else if (self->stage == STAGE_LINGERING &&
+             !socket_has_unsent(self)) // the kernel has all the data
         socket_set_reset(self, false);
     self->stage = STAGE_CLOSING;
     timer_cancel(&self->transport->timers, &self->base.timer);
@@ -134,7 +135,8 @@ static bool has_more(const struct socket_connection *self)
 bool socket_is_silent(const struct connection *connection)
 {
     const struct socket_connection *self = (const struct socket_connection *)connection;
-    return !self->transport->calls_back && !has_heard(self) && !has_more(self);
+    return !self->transport->calls_back && !has_heard(self) &&
+           ((self->asked && ring_is_idle(self->transport->ring)) || !has_more(self));
 }
 
 void socket_ask(struct socket_connection *self)
@@ -158,8 +160,8 @@ void sockets_ask(struct transport *transport)
     if (!next)
         return;
     transport->asking = NULL;
-    // One system call for all of them, right before they send: what comes later cannot be told from
-    // an answer. Who is asked to receive and has nothing then is silent.
+    // At most one system call for all of them, right before they send: what comes later cannot be
+    // told from an answer. Who is asked to receive and has nothing then is silent.
     ring_look(transport->ring, note_heard);
     while (next) {
         struct socket_connection *self = next;
@@ -281,13 +283,12 @@ static void socket_close(struct connection *connection, bool at_once)
     socket_start_receiving(self);
     if (!connection->peer_ends)
         socket_finish(connection);
-    if (connection_is_sending(connection))
+    if (connection_is_sending(connection) || self->copy)
         connection_expire(self->transport, connection,
                           self->transport->now_ns + CONNECTION_DRAIN_NS);
     else
         socket_start_lingering(self);
-    if (connection->peer_ends ? connection->queued_pieces == 0
-                              : self->peer_finished && self->finish_sent)
+    if (connection->peer_ends ? !socket_has_unsent(self) : self->peer_finished && self->finish_sent)
         socket_go(self);
 }
 

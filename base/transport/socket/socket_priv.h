@@ -27,6 +27,7 @@ struct socket_connection {
     struct socket_connection *next_waiting, *next_asking;
     struct buffer *inbox, *inbox_end; // received, not yet wanted
     struct send_queue *queue;         // NULL: nothing is queued
+    struct send_copy *copy;           // what `sending` sends in place of the queue, or NULL
     struct socket_fallback *fallback; // owned, or NULL; only until it is connected
     struct timer liveness;            // runs while data may be in flight; see liveness.c
     uint64_t received_ns;             // see connection_received_ns()
@@ -75,6 +76,12 @@ extern const struct connection_ops socket_ops;
 static inline struct socket_connection *socket_of(struct connection *connection)
 {
     return (struct socket_connection *)connection;
+}
+
+// Returns true if the kernel may lack bytes that were given to the connection.
+static inline bool socket_has_unsent(const struct socket_connection *self)
+{
+    return self->queue || self->copy;
 }
 
 // Returns the socket of a plain or a TLS connection.
@@ -128,6 +135,8 @@ void socket_send_queue(struct socket_connection *self);
 // Sends FIN if that is wanted, and the queue is empty.
 void socket_send_finish(struct socket_connection *self);
 void socket_sent(struct ring_operation *operation, int32_t result, uint32_t flags);
+// Takes the result of a send that was incomplete.
+void socket_send_failed(struct socket_connection *self, int32_t result);
 // Blocks a connection whose queue is empty until its socket is writable.
 void socket_await_space(struct socket_connection *self);
 // Accounts for bytes that have bypassed the queue.
@@ -144,6 +153,12 @@ void socket_resend(struct socket_connection *self, uint32_t size);
 uint16_t keepalive_enable(int fd, uint64_t idle_ns);
 // Starts the timer `liveness`.
 void socket_await_acknowledgement(struct socket_connection *self);
+
+// socket_quiet.c
+
+// Sends a copy of the pieces in flight. Returns false if an ordinary send has to send them.
+bool socket_send_quietly(struct socket_connection *self);
+void socket_copy_sent(struct socket_connection *self, int32_t result);
 
 // socket_zero_copy.c
 

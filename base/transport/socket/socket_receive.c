@@ -67,7 +67,7 @@ void socket_start_receiving(struct socket_connection *self)
 static void keep_lingering(struct socket_connection *self)
 {
     uint64_t until_ns = self->transport->now_ns + LINGER_NS;
-    if (self->inbox && !self->queue && until_ns <= self->lingers_ns + LINGER_MAX_NS)
+    if (self->inbox && !socket_has_unsent(self) && until_ns <= self->lingers_ns + LINGER_MAX_NS)
         connection_expire(self->transport, &self->base, until_ns);
     socket_release_inbox(self);
 }

@@ -187,7 +187,8 @@ static void start_send(struct socket_connection *self)
     self->in_flight = self->base.queued_pieces;
     self->in_flight_bytes = self->base.queued_bytes;
     queue->zero_copy = NULL;
-    if (self->base.zero_copy_limit > 0 && socket_send_zero_copy(self))
+    if (socket_send_quietly(self) ||
+        (self->base.zero_copy_limit > 0 && socket_send_zero_copy(self)))
         return;
     if (self->in_flight == 1) {
         ring_send(self->transport->ring, self->fd, queue->parts[0].iov_base,
@@ -265,8 +266,8 @@ void socket_note_spliced(struct socket_connection *self, uint32_t size)
 
 void socket_send_finish(struct socket_connection *self)
 {
-    if (!self->finish_wanted || self->finish_sent || self->queue || self->pinned_sends > 0 ||
-        self->stage == STAGE_CONNECTING || self->stage == STAGE_CLOSING)
+    if (!self->finish_wanted || self->finish_sent || socket_has_unsent(self) ||
+        self->pinned_sends > 0 || self->stage == STAGE_CONNECTING || self->stage == STAGE_CLOSING)
         return;
     socket_set_reset(self, false);
     self->finish_sent = true;
@@ -288,9 +289,29 @@ static void unblock(struct socket_connection *self)
     self->base.blocked = false;
 }
 
+void socket_send_failed(struct socket_connection *self, int32_t result)
+{
+    if (result < 0 && shortage_report("send on a connection", -result)) {
+        self->refuses = true;
+        socket_fail(self, result); // the peer knows nothing of it, and would wait
+        return;
+    }
+    // A server may reject a body with a response and close. That response is read first.
+    self->refuses = self->stage == STAGE_OPEN && !self->base.finish_told &&
+                    (self->base.drains || (self->base.receives && !self->peer_finished));
+    // EPIPE follows the peer's FIN. Any other error has taken the place of a reset.
+    self->was_reset |= result != -EPIPE || !self->base.drains;
+    if (!self->refuses)
+        socket_fail(self, result < 0 ? result : -ECONNRESET);
+}
+
 void socket_sent(struct ring_operation *operation, int32_t result, uint32_t flags)
 {
     struct socket_connection *self = SOCKET_FROM(operation, sending);
+    if (self->copy) {
+        socket_copy_sent(self, result);
+        return;
+    }
     uint32_t count = self->in_flight;
     self->sends = false;
     self->in_flight = 0;
@@ -298,22 +319,12 @@ void socket_sent(struct ring_operation *operation, int32_t result, uint32_t flag
         socket_may_go(self);
         return;
     }
-    if (result < 0 && shortage_report("send on a connection", -result)) {
-        self->refuses = true;
-        socket_fail(self, result); // the peer knows nothing of it, and would wait
+    if (result < 0 || (count > 0 && (uint32_t)result < self->in_flight_bytes)) {
+        socket_send_failed(self, result);
         return;
     }
     if (count == 0) {
         unblock(self);
-    } else if (result < 0 || (uint32_t)result < self->in_flight_bytes) {
-        // A server may reject a body with a response and close. That response is read first.
-        self->refuses = self->stage == STAGE_OPEN && !self->base.finish_told &&
-                        (self->base.drains || (self->base.receives && !self->peer_finished));
-        // EPIPE follows the peer's FIN. Any other error has taken the place of a reset.
-        self->was_reset |= result != -EPIPE || !self->base.drains;
-        if (!self->refuses)
-            socket_fail(self, result < 0 ? result : -ECONNRESET);
-        return;
     } else {
         self->transport->counters.sent_bytes += (uint32_t)result;
         socket_release_queue(self, count);
@@ -343,6 +354,7 @@ bool socket_progresses(struct connection *connection)
     uint32_t in_kernel = socket_unacknowledged(connection) - connection->queued_bytes;
     bool is_tcp = getsockopt(self->fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0;
     self->taken = is_tcp ? (uint32_t)info.tcpi_bytes_acked : in_kernel;
-    bool has_data = connection_is_sending(connection) || (is_tcp && in_kernel > 1); // 1: the FIN
+    bool has_data =
+        connection_is_sending(connection) || self->copy || (is_tcp && in_kernel > 1); // 1: the FIN
     return has_data && self->taken != before;
 }

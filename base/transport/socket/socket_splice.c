@@ -14,7 +14,7 @@ bool connection_can_splice(const struct connection *connection)
 // Spliced bytes would overtake queued ones.
 static bool is_idle(const struct socket_connection *target)
 {
-    return target->stage == STAGE_OPEN && !target->queue && !target->finish_wanted;
+    return target->stage == STAGE_OPEN && !socket_has_unsent(target) && !target->finish_wanted;
 }
 
 uint32_t connection_send_pipe(struct connection *connection, int pipe_fd, uint32_t size, bool fills)
