@@ -70,9 +70,10 @@ int ipc_server_fd(const struct ipc_server *server);
 // Does what is ready without blocking: accepts, reads, calls handlers, writes; closes clients whose
 // request is not whole, or whose reply not taken, within 10 s. A client that comes when all places
 // are taken gets that of the one who has asked nothing for longest, and for 5 s at least; where
-// there is no such one, it is refused. `now_ns` is monotonic; nothing becomes readable when such a
-// time is over, so call this every second or so, too.
+// there is no such one, it is refused. `now_ns` is monotonic.
 void ipc_server_turn(struct ipc_server *server, uint64_t now_ns);
+// Returns when ipc_server_turn() has work although the descriptor is not readable, or UINT64_MAX.
+uint64_t ipc_server_due_ns(const struct ipc_server *server);
 
 // Calls the handlers of all postponed requests again, even if their clients have gone. A postponed
 // request has no time limit.

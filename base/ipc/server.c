@@ -15,6 +15,7 @@
 #include "base/ipc/ipc_priv.h"
 #include "base/ipc/listener.h"
 #include "base/log.h"
+#include "base/number.h"
 #include "base/os/acceptor.h"
 #include "base/os/clock.h"
 #include "base/os/file.h"
@@ -443,12 +444,25 @@ void ipc_server_adopt(struct ipc_server *server, int fd, uint64_t now_ns)
     server->counts.accepted++;
 }
 
+// Returns the time at which the peer counts as stalled, or UINT64_MAX.
+static uint64_t ipc_peer_due_ns(const struct ipc_peer *peer)
+{
+    return ipc_peer_is_busy(peer) && !peer->postponed ? peer->since_ns + EXCHANGE_NS : UINT64_MAX;
+}
+
+uint64_t ipc_server_due_ns(const struct ipc_server *server)
+{
+    uint64_t due_ns = server->acceptor.retry_ns ? server->acceptor.retry_ns : UINT64_MAX;
+    for (size_t i = 0; i < IPC_CLIENTS_MAX; i++)
+        due_ns = min_u64(due_ns, ipc_peer_due_ns(&server->peers[i]));
+    return due_ns;
+}
+
 static void ipc_server_close_stalled(struct ipc_server *server, uint64_t now_ns)
 {
     for (size_t i = 0; i < IPC_CLIENTS_MAX; i++) {
         struct ipc_peer *peer = &server->peers[i];
-        if (peer->fd >= 0 && ipc_peer_is_busy(peer) && !peer->postponed &&
-            now_ns - peer->since_ns >= EXCHANGE_NS) {
+        if (now_ns >= ipc_peer_due_ns(peer)) {
             ipc_peer_close(peer);
             server->counts.stalled++;
         }

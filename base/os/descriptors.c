@@ -141,11 +141,11 @@ struct descriptor_usage descriptors_measure(void)
                                          (uint32_t)(limit - rest + share_of(DESCRIPTORS_CLIENT))};
 }
 
-void descriptors_turn(uint64_t now_ns)
+uint64_t descriptors_turn(uint64_t now_ns)
 {
     static uint64_t due_ns;
     if (now_ns < due_ns)
-        return;
-    due_ns = now_ns + NANOSECONDS_PER_SECOND;
+        return due_ns;
     descriptors_measure();
+    return due_ns = now_ns + NANOSECONDS_PER_SECOND;
 }

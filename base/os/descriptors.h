@@ -55,5 +55,5 @@ struct descriptor_usage {
 
 // Derives the budget from the limit and the open descriptors. Until the first call, it is ample.
 struct descriptor_usage descriptors_measure(void);
-// Calls descriptors_measure() once per second.
-void descriptors_turn(uint64_t now_ns);
+// Calls descriptors_measure() once per second. Returns the time of the next call.
+uint64_t descriptors_turn(uint64_t now_ns);

@@ -76,6 +76,11 @@ bool monitor_is_attached(void)
     return channel_fd >= 0;
 }
 
+int monitor_fd(void)
+{
+    return channel_fd;
+}
+
 bool monitor_has_exited(uint64_t now_ns)
 {
     static uint64_t due_ns;

@@ -63,7 +63,9 @@ struct monitor_reply {
 // Takes the socket to the monitor. The process must have one thread.
 void monitor_attach(int fd);
 bool monitor_is_attached(void);
-// For the main loop: it looks at the socket at most ten times per second.
+// Returns the borrowed socket, or -1. It reports POLLHUP once the monitor has exited.
+int monitor_fd(void);
+// For a loop that does not wait for that: it looks at the socket at most ten times per second.
 bool monitor_has_exited(uint64_t now_ns);
 
 // Returns 1 for "/dev/stdout", 2 for "/dev/stderr", otherwise -1. The monitor opens these too.

@@ -4,6 +4,7 @@
 #include "base/hash/siphash.h"
 #include "base/log.h"
 #include "base/os/clock.h"
+#include "base/os/main_wake.h"
 #include "dataplane/ban/bans_priv.h"
 
 // A node that cannot hold this small set must not run with an incomplete one.
@@ -174,6 +175,8 @@ static void count_refusal(struct bans *bans, const char *kind,
     bans->counts.results[result]++;
     pthread_mutex_unlock(&bans->mutex);
     limit_table_reset(&bans->refusals, request.hash);
+    if (result == BAN_ADDED)
+        main_wake(); // it ends the client's connections, and later the ban
     log_result(&ban, result);
 }
 

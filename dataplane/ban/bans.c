@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/number.h"
 #include "base/os/clock.h"
 #include "base/os/pages.h"
 #include "dataplane/ban/bans_priv.h"
@@ -161,15 +162,21 @@ static bool has_expired(const struct bans *bans, const struct ban *ban)
     return ban->expires_ns <= bans->swept_ns;
 }
 
-void bans_turn(struct bans *bans, uint64_t now_ns)
+static uint64_t sweep_due_ns(const struct bans *bans)
+{
+    return max_u64(bans->expires_ns, bans->swept_ns + SWEEP_INTERVAL_NS);
+}
+
+uint64_t bans_turn(struct bans *bans, uint64_t now_ns)
 {
     free_unused_lists(bans);
-    if (now_ns < bans->expires_ns || now_ns < bans->swept_ns + SWEEP_INTERVAL_NS)
-        return;
-    bans->swept_ns = now_ns;
-    pthread_mutex_lock(&bans->mutex);
-    bans_sweep_locked(bans, has_expired);
-    pthread_mutex_unlock(&bans->mutex);
+    if (now_ns >= sweep_due_ns(bans)) {
+        bans->swept_ns = now_ns;
+        pthread_mutex_lock(&bans->mutex);
+        bans_sweep_locked(bans, has_expired);
+        pthread_mutex_unlock(&bans->mutex);
+    }
+    return min_u64(sweep_due_ns(bans), bans->retired ? now_ns + SWEEP_INTERVAL_NS : UINT64_MAX);
 }
 
 static int by_serial(const void *one, const void *other)

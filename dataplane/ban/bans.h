@@ -64,8 +64,9 @@ void bans_configure(struct bans *bans, const struct config *config,
 // Returns a number that changes whenever more clients may be refused, or the lists have changed.
 uint64_t bans_version(const struct bans *bans);
 
-// Removes expired bans, and frees unused lists.
-void bans_turn(struct bans *bans, uint64_t now_ns);
+// Removes expired bans, and frees unused lists. Returns the time of the next call, or UINT64_MAX. A
+// worker that bans a client calls main_wake().
+uint64_t bans_turn(struct bans *bans, uint64_t now_ns);
 
 // For workers.
 

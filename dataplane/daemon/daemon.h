@@ -172,14 +172,14 @@ void cache_purge_follow(void *context, const json_t *arguments, struct ipc_reply
 // {"confirmed_ms"} -> {"wanted_ms"}: see dataplane/stream/cache/catch_up.h. 0 means none.
 void cache_purge_confirm(void *context, const json_t *arguments, struct ipc_reply *reply);
 // Replies to the purges that have become durable. Call it in every iteration of the loop.
-void cache_purge_turn(struct daemon *daemon, uint64_t now_ns);
+uint64_t cache_purge_turn(struct daemon *daemon, uint64_t now_ns);
 void cache_purge_stop(struct daemon *daemon); // before cache_access_stop()
 
 // health_state.c
 // Loads the health check results of the previous run. Call it before the planes start.
 void daemon_health_start(struct daemon *daemon);
 // Saves results, and notices a control plane that is missing.
-void daemon_health_turn(struct daemon *daemon, uint64_t now_ns);
+uint64_t daemon_health_turn(struct daemon *daemon, uint64_t now_ns);
 // Saves the results now, if they have changed.
 void daemon_health_save(struct daemon *daemon);
 void daemon_health_stop(struct daemon *daemon);
@@ -196,7 +196,7 @@ void hear_health(void *daemon, const json_t *arguments, struct ipc_reply *reply)
 // the list, which may be NULL; its names are valid until failover_turn().
 struct health_name *failover_load(struct daemon *daemon, size_t *count);
 // Stores them if they have changed.
-void failover_turn(struct daemon *daemon, uint64_t now_ns);
+uint64_t failover_turn(struct daemon *daemon, uint64_t now_ns);
 
 // drains.c: reads the stored drains before the planes start. The caller frees the list, whose
 // names are valid until the drains change.
@@ -223,7 +223,7 @@ void delay_request_begin(void *daemon, const json_t *arguments, struct ipc_reply
 void delay_request_poll(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 
 // show_log.c: keeps what the percentiles of the recent past need.
-void show_log_turn(struct daemon *daemon, uint64_t now_ns);
+uint64_t show_log_turn(struct daemon *daemon, uint64_t now_ns);
 
 // show_topics.c
 void show_topics(void *daemon, const json_t *arguments, struct ipc_reply *reply);

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/number.h"
 #include "base/os/clock.h"
 #include "dataplane/daemon/services.h"
 #include "dataplane/daemon/upgrade/retired.h"
@@ -49,17 +50,34 @@ enum error services_start(struct daemon *daemon, const struct takeover *takeover
     return error;
 }
 
-bool services_turn(struct daemon *daemon, uint64_t now_ns, bool is_paused)
+uint64_t services_turn(struct daemon *daemon, uint64_t now_ns, bool is_paused)
 {
-    bool more = false;
+    uint64_t due_ns = UINT64_MAX;
     FOR_EACH_SERVICE_REVERSED (each) {
-        if (is_paused && !each->turns_while_paused)
-            continue;
-        if (each->turn)
-            each->turn(daemon, now_ns);
-        more |= each->poll && each->poll(daemon, now_ns);
+        if (each->turn && (!is_paused || each->turns_while_paused))
+            due_ns = min_u64(due_ns, each->turn(daemon, now_ns));
     }
-    return more;
+    return due_ns;
+}
+
+uint32_t services_watch(const struct daemon *daemon, struct pollfd fds[static SERVICES_WATCHES_MAX])
+{
+    uint32_t count = 0;
+    FOR_EACH_SERVICE (each) {
+        if (!each->watch)
+            continue;
+        CHECK(count < SERVICES_WATCHES_MAX);
+        fds[count++] = each->watch(daemon);
+    }
+    return count;
+}
+
+void services_handle_events(struct daemon *daemon, const struct pollfd *fds)
+{
+    FOR_EACH_SERVICE (each) {
+        if (each->watch && (fds++)->revents && each->on_event)
+            each->on_event(daemon);
+    }
 }
 
 static void cancel(struct daemon *daemon, struct service_change *change,

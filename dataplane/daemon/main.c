@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/epoll.h>
 #include <sys/mman.h>
 #include <sys/signalfd.h>
 #include <unistd.h>
@@ -17,9 +16,11 @@
 #include "base/ipc/handover.h"
 #include "base/ipc/listener.h"
 #include "base/log.h"
+#include "base/number.h"
 #include "base/os/clock.h"
 #include "base/os/descriptors.h"
 #include "base/os/file.h"
+#include "base/os/main_wake.h"
 #include "base/os/notify.h"
 #include "base/placement/upgrade.h"
 #include "base/version.h"
@@ -292,12 +293,6 @@ static int check(const struct options *options)
     return EXIT_SUCCESS;
 }
 
-static bool add_to_epoll(int epoll_fd, int fd)
-{
-    struct epoll_event event = {.events = EPOLLIN, .data.fd = fd};
-    return epoll_ctl(epoll_fd, EPOLL_CTL_ADD, fd, &event) == 0;
-}
-
 static void reload_by_signal(struct daemon *daemon)
 {
     struct ipc_reply reply = {.fd = -1};
@@ -331,27 +326,19 @@ static bool take_signals(struct daemon *daemon)
         log_info("stopping", LOG_UINT("signal", signal.ssi_signo));
         announce_begin_stop(daemon);
     }
-    return !daemon->announce.stopping || !services_may_stop(daemon, clock_monotonic_ns());
+    return true;
 }
 
 static void resume_postponed(struct daemon *daemon, uint64_t now_ns)
 {
     if (daemon->reload_signalled && !daemon->precompile.running && !upgrade_is_active(daemon))
         reload_by_signal(daemon); // it has waited for an upgrade that failed
-    source_turn(daemon, now_ns);
     if (!precompile_poll(&daemon->precompile, now_ns))
         return;
     ipc_server_resume(daemon->server, now_ns);
     if (daemon->reload_signalled)
         reload_by_signal(daemon);
     precompile_discard(&daemon->precompile);
-}
-
-// The main thread may share the core of a stream worker, so it wakes less often if it can.
-static int turn_ms(const struct daemon *daemon)
-{
-    return daemon->plane || upgrade_is_active(daemon) || source_is_comparing() ? PLANE_TURN_MS
-                                                                               : 10 * PLANE_TURN_MS;
 }
 
 // These signals must not end a process that is still reading its configuration.
@@ -384,33 +371,74 @@ static int open_signals(void)
 }
 
 // Nothing may fail once the process has reported that it is ready, so this runs before.
-static enum error open_events(const struct daemon *daemon, int *epoll_fd, char *why)
+static enum error open_events(int *wake_fd, char *why)
 {
-    *epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-    if (*epoll_fd >= 0 && add_to_epoll(*epoll_fd, daemon->signal_fd) &&
-        add_to_epoll(*epoll_fd, ipc_server_fd(daemon->server)))
+    *wake_fd = main_wake_open();
+    if (*wake_fd >= 0)
         return ERROR_NONE;
     return error_explain(why, ERRBUF_SIZE, ERROR_SYSTEM, "cannot wait for events: %s",
                          strerror(errno));
 }
 
-static int loop(struct daemon *daemon, int epoll_fd)
+// The descriptors that end the main thread's sleep. Those of the services follow them.
+enum event_source {
+    EVENT_SIGNAL,
+    EVENT_WAKE,
+    EVENT_REQUEST,
+    EVENT_SERVICES,
+};
+
+// Sleeps until one of `fds` has an event, or until `due_ns`.
+static void await_events(struct pollfd *fds, uint32_t count, uint64_t due_ns)
 {
-    for (bool more = false; daemon->upgrade.phase < UPGRADE_DONE && take_signals(daemon);) {
-        struct epoll_event events[2];
-        epoll_wait(epoll_fd, events, 2, more ? 0 : turn_ms(daemon));
-        uint64_t now_ns = clock_monotonic_ns();
-        if (daemon->plane && plane_is_paused(daemon->plane)) { // requests wait for the ports
-            services_turn(daemon, now_ns, true);
-            upgrade_turn(daemon, now_ns);
-            poll(NULL, 0, 1);
-            continue;
-        }
-        descriptors_turn(now_ns);
-        ipc_server_turn(daemon->server, now_ns);
-        resume_postponed(daemon, now_ns);
-        more = services_turn(daemon, now_ns, false);
+    const uint64_t wait_ns = due_ns - min_u64(due_ns, clock_monotonic_ns());
+    const struct timespec wait = {(time_t)(wait_ns / NANOSECONDS_PER_SECOND),
+                                  (long)(wait_ns % NANOSECONDS_PER_SECOND)};
+    if (ppoll(fds, count, &wait, NULL) >= 0 || errno == EINTR)
+        return;
+    // The limit of open files is below `count`. Reading these descriptors never blocks.
+    nanosleep(&(struct timespec){.tv_nsec = (long)min_u64(wait_ns, MAIN_POLL_NS)}, NULL);
+    for (uint32_t i = 0; i < EVENT_SERVICES; i++)
+        fds[i].revents = POLLIN;
+}
+
+// Does the work of one iteration. Returns the time until which the loop may sleep.
+static uint64_t turn(struct daemon *daemon, bool has_request, uint64_t now_ns)
+{
+    if (daemon->plane && plane_is_paused(daemon->plane)) { // requests wait for the ports
+        services_turn(daemon, now_ns, true);
         upgrade_turn(daemon, now_ns);
+        poll(NULL, 0, 1);
+        return now_ns;
+    }
+    uint64_t due_ns = descriptors_turn(now_ns);
+    if (has_request || now_ns >= ipc_server_due_ns(daemon->server))
+        ipc_server_turn(daemon->server, now_ns);
+    resume_postponed(daemon, now_ns);
+    due_ns = min_u64(due_ns, source_turn(daemon, now_ns));
+    due_ns = min_u64(due_ns, services_turn(daemon, now_ns, false));
+    due_ns = min_u64(due_ns, upgrade_turn(daemon, now_ns));
+    if (daemon->announce.stopping) // for services_may_stop()
+        due_ns = min_u64(due_ns, now_ns + MAIN_POLL_NS);
+    return min_u64(due_ns, min_u64(daemon->precompile.warn_ns, ipc_server_due_ns(daemon->server)));
+}
+
+static int loop(struct daemon *daemon, int wake_fd)
+{
+    for (uint64_t due_ns = 0; daemon->upgrade.phase < UPGRADE_DONE;) {
+        struct pollfd fds[EVENT_SERVICES + SERVICES_WATCHES_MAX] = {
+            [EVENT_SIGNAL] = {.fd = daemon->signal_fd, .events = POLLIN},
+            [EVENT_WAKE] = {.fd = wake_fd, .events = POLLIN},
+            [EVENT_REQUEST] = {.fd = ipc_server_fd(daemon->server), .events = POLLIN},
+        };
+        await_events(fds, EVENT_SERVICES + services_watch(daemon, fds + EVENT_SERVICES), due_ns);
+        if ((fds[EVENT_SIGNAL].revents && !take_signals(daemon)) ||
+            (daemon->announce.stopping && services_may_stop(daemon, clock_monotonic_ns())))
+            break;
+        if (fds[EVENT_WAKE].revents)
+            main_wake_clear();
+        services_handle_events(daemon, fds + EVENT_SERVICES);
+        due_ns = turn(daemon, fds[EVENT_REQUEST].revents, clock_monotonic_ns());
     }
     return daemon->upgrade.phase == UPGRADE_LOST_PORTS ? EXIT_FAILURE : EXIT_SUCCESS;
 }
@@ -447,7 +475,7 @@ static enum error open_server(struct daemon *daemon, struct takeover *takeover, 
 static int run(struct daemon *daemon, const struct source *source, struct takeover *takeover)
 {
     char why[ERRBUF_SIZE] = "";
-    int status = EXIT_FAILURE, epoll_fd = -1;
+    int status = EXIT_FAILURE, wake_fd = -1;
     bool is_successor = takeover != NULL;
     char *folder = ipc_folder_make(daemon->socket_path);
     enum error error = open_server(daemon, takeover, why);
@@ -459,7 +487,7 @@ static int run(struct daemon *daemon, const struct source *source, struct takeov
         goto remove_folder;
     }
     if (!error)
-        error = open_events(daemon, &epoll_fd, why);
+        error = open_events(&wake_fd, why);
     if (!error)
         error = services_start(daemon, takeover, why);
     if (!error)
@@ -487,9 +515,8 @@ static int run(struct daemon *daemon, const struct source *source, struct takeov
                  LOG_UINT("packet-workers", daemon->config->node.core_count),
                  LOG_UINT("stream-workers", daemon->streams ? streams_workers(daemon->streams) : 0),
                  LOG_STRING("socket", daemon->socket_path));
-        status = loop(daemon, epoll_fd);
+        status = loop(daemon, wake_fd);
     }
-    fd_close(&epoll_fd);
     upgrade_stop(daemon);
     if (daemon->announce.stopping)
         retired_notify(daemon, "stop", NULL);

@@ -6,6 +6,8 @@
 
 #include "base/containers/datagram_link.h"
 #include "base/log.h"
+#include "base/number.h"
+#include "base/os/main_wake.h"
 #include "base/os/notify.h"
 #include "base/os/state_store.h"
 #include "base/transport/tls/tls_worker.h"
@@ -59,6 +61,12 @@ static enum error start_vrrp(struct daemon *daemon, const struct takeover *takeo
     return role_start(daemon, takeover ? takeover->state.vrrp_fd : -1, errbuf);
 }
 
+static struct pollfd watch_vrrp(const struct daemon *daemon)
+{
+    return (struct pollfd){.fd = daemon->role.vrrp ? vrrp_fd(daemon->role.vrrp) : -1,
+                           .events = POLLIN};
+}
+
 static int save_vrrp(struct daemon *daemon, struct upgrade_state *state)
 {
     state->vrrp_fd = daemon->role.vrrp ? vrrp_fd(daemon->role.vrrp) : -1;
@@ -69,6 +77,12 @@ static enum error start_privileges(struct daemon *daemon, const struct takeover 
                                    char *errbuf)
 {
     return privileges_separate(daemon, takeover != NULL, errbuf);
+}
+
+// Only POLLHUP matters. The monitor's replies are for the thread that has sent the request.
+static struct pollfd watch_monitor(const struct daemon *daemon)
+{
+    return (struct pollfd){.fd = daemon->has_lost_monitor ? -1 : monitor_fd()};
 }
 
 static enum error start_bans(struct daemon *daemon, const struct takeover *takeover, char *errbuf)
@@ -133,9 +147,14 @@ static enum error start_packets(struct daemon *daemon, const struct takeover *ta
     return ERROR_NONE;
 }
 
-static bool poll_packets(struct daemon *daemon, uint64_t now_ns)
+// Packet workers wake no thread, so their mailboxes are polled.
+static uint64_t turn_packets(struct daemon *daemon, uint64_t now_ns)
 {
-    return daemon->plane && plane_turn(daemon->plane, now_ns);
+    if (!daemon->plane)
+        return UINT64_MAX;
+    return plane_turn(daemon->plane, now_ns)
+               ? now_ns
+               : now_ns + (PLANE_TURN_MS * NANOSECONDS_PER_MILLISECOND);
 }
 
 // The packet plane changes even if only files have, because it borrows the configuration.
@@ -208,12 +227,22 @@ static enum error start_streams(struct daemon *daemon, const struct takeover *ta
     return error;
 }
 
-static void turn_streams(struct daemon *daemon, uint64_t now_ns)
+static uint64_t turn_streams(struct daemon *daemon, uint64_t now_ns)
 {
+    if (!daemon->streams)
+        return UINT64_MAX;
     cache_access_turn(streams_http_cache(daemon->streams));
-    cache_purge_turn(daemon, now_ns);
-    if (daemon->streams)
-        streams_turn(daemon->streams, now_ns);
+    uint64_t due_ns = cache_purge_turn(daemon, now_ns);
+    // Old processes pass their purges on in a file, which has no event.
+    if (streams_cache(daemon->streams) && retired_process_at(daemon, 0))
+        due_ns = min_u64(due_ns, now_ns + MAIN_POLL_NS);
+    return min_u64(due_ns, streams_turn(daemon->streams, now_ns));
+}
+
+static struct pollfd watch_streams(const struct daemon *daemon)
+{
+    return (struct pollfd){.fd = daemon->streams ? streams_fd(daemon->streams) : -1,
+                           .events = POLLIN};
 }
 
 static enum error prepare_streams(struct daemon *daemon, struct service_change *change,
@@ -320,6 +349,12 @@ static enum error start_sync(struct daemon *daemon, const struct takeover *takeo
     return sync_start(daemon, takeover && !takeover_is_orphan(takeover), errbuf);
 }
 
+// It runs only beside the packet plane, which keeps the loop turning.
+static uint64_t turn_sync(struct daemon *daemon, uint64_t now_ns)
+{
+    return sync_turn(daemon, now_ns) ? now_ns : UINT64_MAX;
+}
+
 static enum error prepare_sync(struct daemon *daemon, struct service_change *change, char *errbuf)
 {
     return sync_secret_read(change->config, &change->sync_key, errbuf);
@@ -379,12 +414,15 @@ static const struct service bgp_service = {.handover = HANDOVER_SAVED,
 static const struct service vrrp_service = {.handover = HANDOVER_SAVED,
                                             .start = start_vrrp,
                                             .turn = role_turn,
+                                            .watch = watch_vrrp,
                                             .turns_while_paused = true,
                                             .save = save_vrrp,
                                             .may_stop = role_may_stop,
                                             .withdraw = role_stop};
-static const struct service privileges_service = {
-    .handover = HANDOVER_NOTHING, .start = start_privileges, .turn = privileges_turn};
+static const struct service privileges_service = {.handover = HANDOVER_NOTHING,
+                                                  .start = start_privileges,
+                                                  .watch = watch_monitor,
+                                                  .on_event = privileges_lose_monitor};
 static const struct service bans_service = {.handover = HANDOVER_FILES,
                                             .state_files = {".bans"},
                                             .start = start_bans,
@@ -408,7 +446,7 @@ static const struct service acme_service = {
     .handover = HANDOVER_NOTHING, .start = start_acme, .turn = daemon_acme_turn};
 static const struct service packets_service = {.handover = HANDOVER_SAVED,
                                                .start = start_packets,
-                                               .poll = poll_packets,
+                                               .turn = turn_packets,
                                                .prepare = prepare_packets,
                                                .commit = commit_packets,
                                                .cancel = cancel_packets,
@@ -420,6 +458,7 @@ static const struct service streams_service = {.handover = HANDOVER_FILES | HAND
                                                .state_files = {".cache", ".quic"},
                                                .start = start_streams,
                                                .turn = turn_streams,
+                                               .watch = watch_streams,
                                                .prepare = prepare_streams,
                                                .commit = commit_streams,
                                                .cancel = cancel_streams,
@@ -435,7 +474,7 @@ static const struct service ports_service = {
     .handover = HANDOVER_NOTHING, .start = start_ports, .complete = complete_ports};
 static const struct service sync_service = {.handover = HANDOVER_NOTHING,
                                             .start = start_sync,
-                                            .poll = sync_turn,
+                                            .turn = turn_sync,
                                             .prepare = prepare_sync,
                                             .commit = commit_sync,
                                             .withdraw = sync_stop};

@@ -2,10 +2,13 @@
 // reload, an upgrade and the stop walk it, and name no service. Main thread.
 #pragma once
 
+#include <poll.h>
+
 #include "base/os/clock.h"
 #include "dataplane/daemon/daemon.h"
 
-#define SERVICES_CLOSE_NS (60 * NANOSECONDS_PER_SECOND) // at a stop, after the last connection
+#define SERVICES_CLOSE_NS    (60 * NANOSECONDS_PER_SECOND) // at a stop, after the last connection
+#define SERVICES_WATCHES_MAX 8U
 
 // What the services have prepared for a reload. It starts as zeros.
 struct service_change {
@@ -32,10 +35,14 @@ struct service {
 
     // `takeover` has what the predecessor has saved. It is NULL except in an upgrade.
     enum error (*start)(struct daemon *daemon, const struct takeover *takeover, char *errbuf);
-    // These run in every iteration of the loop, in reverse order. `poll` returns true if there is
-    // more to do at once.
-    void (*turn)(struct daemon *daemon, uint64_t now_ns);
-    bool (*poll)(struct daemon *daemon, uint64_t now_ns);
+    // Runs in every iteration of the loop, in reverse order, after signals and requests. Returns
+    // the time until which the loop may sleep, or UINT64_MAX. After a change that other services
+    // follow, that is `now_ns`. Another thread that has work for it calls main_wake().
+    uint64_t (*turn)(struct daemon *daemon, uint64_t now_ns);
+    // Returns a descriptor whose events end the next sleep, or one of -1. After such an event,
+    // `on_event` runs before any `turn`. One of them must consume the event.
+    struct pollfd (*watch)(const struct daemon *daemon);
+    void (*on_event)(struct daemon *daemon);
     bool turns_while_paused;  // also while an upgrade has stopped the packet workers
     bool turns_while_retired; // also after the loop, while connections finish
 
@@ -72,7 +79,13 @@ extern const size_t daemon_service_count;
 
 // lifecycle.c
 enum error services_start(struct daemon *daemon, const struct takeover *takeover, char *errbuf);
-bool services_turn(struct daemon *daemon, uint64_t now_ns, bool is_paused);
+// Returns the earliest time that a service has returned.
+uint64_t services_turn(struct daemon *daemon, uint64_t now_ns, bool is_paused);
+// Fills one element for each service with `watch`, and returns their number.
+uint32_t services_watch(const struct daemon *daemon,
+                        struct pollfd fds[static SERVICES_WATCHES_MAX]);
+// Takes the same elements after poll().
+void services_handle_events(struct daemon *daemon, const struct pollfd *fds);
 // All services change to `config`, or none. On success `daemon->config` is that one.
 enum error services_change(struct daemon *daemon, struct config *config, char *errbuf);
 int services_save(struct daemon *daemon, struct upgrade_state *state);

@@ -20,6 +20,7 @@
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "base/os/descriptors.h"
+#include "base/os/main_wake.h"
 #include "base/os/reclaim.h"
 #include "base/os/shortage.h"
 #include "base/os/stall.h"
@@ -479,8 +480,8 @@ static void *run(void *argument)
         uint64_t now_ns = transport_now_ns(worker->transport);
         transport_turn(worker->transport, now_ns + sleep_ns);
         uint64_t after_ns = transport_now_ns(worker->transport);
-        if (worker->device->has_recovered)
-            worker->needs_reopen = true;
+        if (worker->device->has_recovered && !atomic_exchange(&worker->needs_reopen, true))
+            main_wake();
         sleep_ns = run_transfer(worker);
         if (after_ns / MAINTAIN_NS != now_ns / MAINTAIN_NS) {
             maintain(worker);

@@ -249,7 +249,7 @@ bool vrrp_receive(struct vrrp *vrrp)
         changed |= take_report(vrrp, text);
     }
     if (size < 0) { // the end of the socket follows ECONNRESET
-        shortage_report("reach weir-vrrp", errno);
+        shortage_back_off("reach weir-vrrp", errno);
         return changed;
     }
     log_error("weir-vrrp has exited: this node cannot become active",

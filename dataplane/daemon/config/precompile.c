@@ -2,6 +2,7 @@
 
 #include "base/config/config.h"
 #include "base/config/origins.h"
+#include "base/os/main_wake.h"
 #include "base/os/scheduling.h"
 #include "base/os/shortage.h"
 #include "dataplane/daemon/config/diagnosis.h"
@@ -33,6 +34,7 @@ static void *run(void *argument)
     if (precompile->error)
         diagnosis_run(precompile->config, false, &precompile->causes);
     atomic_store_explicit(&precompile->done, true, memory_order_release);
+    main_wake();
     return NULL;
 }
 

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "base/os/file.h"
+#include "base/os/main_wake.h"
 #include "base/os/shortage.h"
 #include "dataplane/daemon/config/warnings.h"
 
@@ -29,6 +30,7 @@ static struct {
     struct config_assembly files;
     bool is_outdated;               // by a reload
     struct ownership_hashes hashes; // writer: the thread
+    _Atomic bool has_hashes;        // set by the thread, as its last step
 } comparison;
 
 struct source source_choose(const char *main_path, bool keeps_source)
@@ -192,7 +194,14 @@ static void *hash_files(void *unused)
 {
     pthread_setname_np(pthread_self(), "weir-compare");
     comparison.hashes = sources_survey(&comparison.files, false).hashes;
+    comparison.has_hashes = true;
+    main_wake();
     return NULL;
+}
+
+static bool is_comparing(void)
+{
+    return comparison.state == COMPARISON_RUNNING;
 }
 
 bool source_compare(const struct daemon *daemon)
@@ -206,31 +215,32 @@ bool source_compare(const struct daemon *daemon)
         if (thread_start(&comparison.thread, hash_files, NULL))
             comparison.state = COMPARISON_RUNNING;
     }
-    return source_is_comparing();
+    return is_comparing();
 }
 
-bool source_is_comparing(void)
+uint64_t source_turn(const struct daemon *daemon, uint64_t now_ns)
 {
-    return comparison.state == COMPARISON_RUNNING;
-}
-
-void source_turn(const struct daemon *daemon, uint64_t now_ns)
-{
-    if (comparison.state != COMPARISON_IDLE && pthread_tryjoin_np(comparison.thread, NULL) == 0)
+    if (comparison.has_hashes) {
+        pthread_join(comparison.thread, NULL);
+        comparison.has_hashes = false;
         comparison.state = comparison.is_outdated ? COMPARISON_IDLE : COMPARISON_DONE;
-    else if (source_is_comparing() && now_ns >= comparison.ends_ns)
+    } else if (!is_comparing()) {
+        return UINT64_MAX;
+    } else if (now_ns < comparison.ends_ns) {
+        return comparison.ends_ns;
+    } else {
         comparison.state = COMPARISON_LATE;
-    else
-        return;
+    }
     ipc_server_resume(daemon->server, now_ns);
     if (comparison.state == COMPARISON_DONE)
         comparison.state = COMPARISON_IDLE;
+    return now_ns; // a request may have begun another comparison
 }
 
 void source_stop(void)
 {
     const struct timespec ends = {.tv_sec = time(NULL) + COMPARISON_S};
-    if (source_is_comparing())
+    if (is_comparing())
         pthread_timedjoin_np(comparison.thread, NULL, &ends);
 }
 

@@ -36,9 +36,8 @@ bool source_pauses_discovery(void);
 
 // Returns true if a request must be postponed until the files are compared with what runs.
 bool source_compare(const struct daemon *daemon);
-bool source_is_comparing(void);
-// Resumes those requests when the comparison has ended, or is late.
-void source_turn(const struct daemon *daemon, uint64_t now_ns);
+// Resumes those requests when the comparison has ended, or is late. Returns the next deadline.
+uint64_t source_turn(const struct daemon *daemon, uint64_t now_ns);
 // Waits briefly for a comparison, so that the process does not exit under its thread.
 void source_stop(void);
 

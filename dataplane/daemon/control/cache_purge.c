@@ -204,11 +204,11 @@ static bool acknowledge(const struct daemon *daemon, struct ipc_reply *reply)
     return true;
 }
 
-void cache_purge_turn(struct daemon *daemon, uint64_t now_ns)
+uint64_t cache_purge_turn(struct daemon *daemon, uint64_t now_ns)
 {
     struct purge_commit *commit = daemon->purge_commit;
     if (!commit)
-        return;
+        return UINT64_MAX;
     if (commit->has_new_purges) {
         commit->has_new_purges = false;
         cache_waiter_cancel(&commit->waiter);
@@ -218,11 +218,12 @@ void cache_purge_turn(struct daemon *daemon, uint64_t now_ns)
         commit->is_durable = outcome == CACHE_SYNC_DONE;
     }
     if (!commit->is_complete)
-        return;
+        return UINT64_MAX; // the disk tier's thread wakes the loop
     commit->is_complete = false;
     commit->is_replying = true;
     ipc_server_resume(daemon->server, now_ns);
     commit->is_replying = false;
+    return now_ns; // other postponed requests have run too
 }
 
 void cache_purge_stop(struct daemon *daemon)

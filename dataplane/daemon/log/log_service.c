@@ -8,6 +8,7 @@
 #include "base/number.h"
 #include "base/os/clock.h"
 #include "base/os/file.h"
+#include "base/os/main_wake.h"
 #include "base/os/monitor_client.h"
 #include "base/os/shortage.h"
 #include "dataplane/daemon/services.h"
@@ -255,15 +256,15 @@ static void poll_closing(struct daemon *daemon)
     handover->phase = LOG_HANDOVER_CLOSED;
 }
 
-static bool is_reopen_due(const struct daemon *daemon, uint64_t now_ns)
+static uint64_t reopen_due_ns(const struct daemon *daemon)
 {
     if (upgrade_is_active(daemon))
-        return false;
-    if (!daemon->log)
-        return daemon->log_handover.is_wanted && daemon->config->log.path &&
-               now_ns >= reopened_ns + reopen_delay_ns;
-    return log_worker_needs_reopen(daemon->log) &&
-           now_ns >= reopened_ns + min_u64(reopen_delay_ns, RECOVERED_DELAY_MAX_NS);
+        return UINT64_MAX;
+    if (daemon->log && log_worker_needs_reopen(daemon->log))
+        return reopened_ns + min_u64(reopen_delay_ns, RECOVERED_DELAY_MAX_NS);
+    if (!daemon->log && daemon->log_handover.is_wanted && daemon->config->log.path)
+        return reopened_ns + reopen_delay_ns;
+    return UINT64_MAX;
 }
 
 // Takes the steps of a failed upgrade: the log is closed, and then opened with its usual recovery.
@@ -287,18 +288,21 @@ static void reopen_log(struct daemon *daemon, uint64_t now_ns)
     handover->retry_until_ns = now_ns + LOCK_WAIT_NS;
 }
 
-static void turn_log(struct daemon *daemon, uint64_t now_ns)
+static uint64_t turn_log(struct daemon *daemon, uint64_t now_ns)
 {
-    show_log_turn(daemon, now_ns);
+    const uint64_t period_ns = show_log_turn(daemon, now_ns);
     const struct daemon_log_handover *handover = &daemon->log_handover;
+    if (handover->phase == LOG_HANDOVER_NONE && now_ns < reopen_due_ns(daemon))
+        return min_u64(period_ns, reopen_due_ns(daemon));
     if (handover->phase == LOG_HANDOVER_CLOSING)
         poll_closing(daemon);
     else if (handover->phase == LOG_HANDOVER_CLOSED && handover->is_wanted)
         begin_opening(daemon);
     else if (handover->phase == LOG_HANDOVER_OPENING)
         poll_opening(daemon, now_ns);
-    else if (handover->phase == LOG_HANDOVER_NONE && is_reopen_due(daemon, now_ns))
+    else if (handover->phase == LOG_HANDOVER_NONE)
         reopen_log(daemon, now_ns);
+    return now_ns + MAIN_POLL_NS;
 }
 
 // A successor without a log has not asked for it.

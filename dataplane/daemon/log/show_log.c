@@ -13,14 +13,17 @@ static void begin_period(const struct stats_reader *stats, enum log_counter fami
     stats_reader_histogram(stats, family, 0, &before[1]);
 }
 
-void show_log_turn(struct daemon *daemon, uint64_t now_ns)
+uint64_t show_log_turn(struct daemon *daemon, uint64_t now_ns)
 {
     static uint64_t period;
-    if (!daemon->log || period == now_ns / RECENT_PERIOD_NS)
-        return;
-    period = now_ns / RECENT_PERIOD_NS;
-    begin_period(log_worker_stats(daemon->log), LOG_APPEND, appends_before);
-    begin_period(log_worker_stats(daemon->log), LOG_FLUSH, flushes_before);
+    if (!daemon->log)
+        return UINT64_MAX;
+    if (period != now_ns / RECENT_PERIOD_NS) {
+        period = now_ns / RECENT_PERIOD_NS;
+        begin_period(log_worker_stats(daemon->log), LOG_APPEND, appends_before);
+        begin_period(log_worker_stats(daemon->log), LOG_FLUSH, flushes_before);
+    }
+    return (period + 1) * RECENT_PERIOD_NS;
 }
 
 static void set_times(json_t *item, const struct stats_reader *stats, enum log_counter family,

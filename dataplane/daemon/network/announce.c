@@ -65,10 +65,13 @@ void announce_update(struct daemon *daemon)
                announce->service_count, now_ns);
 }
 
-void announce_turn(struct daemon *daemon, uint64_t now_ns)
+uint64_t announce_turn(struct daemon *daemon, uint64_t now_ns)
 {
-    if (daemon->announce.bgp && now_ns >= daemon->announce.updated_ns + UPDATE_INTERVAL_NS)
+    if (!daemon->announce.bgp)
+        return UINT64_MAX;
+    if (now_ns >= daemon->announce.updated_ns + UPDATE_INTERVAL_NS)
         announce_update(daemon);
+    return daemon->announce.updated_ns + UPDATE_INTERVAL_NS;
 }
 
 void announce_begin_stop(struct daemon *daemon)

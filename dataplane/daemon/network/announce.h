@@ -27,7 +27,7 @@ struct daemon_announce {
 enum error announce_start(struct daemon *daemon, int inherited_fd, char *why);
 void announce_stop(struct daemon *daemon);
 // Call it in every iteration of the loop.
-void announce_turn(struct daemon *daemon, uint64_t now_ns);
+uint64_t announce_turn(struct daemon *daemon, uint64_t now_ns);
 // Returns the longest time for which a packet or stream worker has been stuck.
 uint64_t announce_stall_ns(struct daemon *daemon, uint64_t now_ns);
 // Updates the routes at once. The configuration must have `bgp`.

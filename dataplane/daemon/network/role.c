@@ -108,11 +108,12 @@ static void update(struct daemon *daemon, uint64_t now_ns)
     vrrp_update(role->vrrp, daemon->config, &role->standing, daemon->announce.drained);
 }
 
-void role_turn(struct daemon *daemon, uint64_t now_ns)
+uint64_t role_turn(struct daemon *daemon, uint64_t now_ns)
 {
     struct daemon_role *role = &daemon->role;
     if (!role->vrrp)
-        return;
+        return UINT64_MAX;
+    bool was_active = vrrp_view(role->vrrp)->role == VRRP_ACTIVE;
     bool changed = vrrp_receive(role->vrrp);
     if (changed || is_paused(daemon) != role->was_paused ||
         now_ns >= role->updated_ns + UPDATE_INTERVAL_NS)
@@ -120,8 +121,9 @@ void role_turn(struct daemon *daemon, uint64_t now_ns)
     bool is_active = vrrp_view(role->vrrp)->role == VRRP_ACTIVE;
     if (changed && daemon->plane)
         plane_set_standby(daemon->plane, !is_active);
-    if (is_active)
+    if (is_active || was_active)
         role->active_ns = now_ns;
+    return role->updated_ns + UPDATE_INTERVAL_NS;
 }
 
 bool role_may_stop(const struct daemon *daemon, uint64_t now_ns)

@@ -23,7 +23,7 @@ enum error role_start(struct daemon *daemon, int inherited_fd, char *why);
 int role_write_trusted_conf(const struct daemon *daemon, const struct config *config);
 void role_stop(struct daemon *daemon);
 // Call it in every iteration of the loop, and when the packet workers have stopped.
-void role_turn(struct daemon *daemon, uint64_t now_ns);
+uint64_t role_turn(struct daemon *daemon, uint64_t now_ns);
 // Returns true once a stopping node has handed over, or has waited in vain for a peer.
 bool role_may_stop(const struct daemon *daemon, uint64_t now_ns);
 // The request "show.vrrp".

@@ -63,10 +63,8 @@ void privileges_commit(void)
                   LOG_STRING("why", strerror(error)), LOG_STRING("remedy", "reload again"));
 }
 
-void privileges_turn(struct daemon *daemon, uint64_t now_ns)
+void privileges_lose_monitor(struct daemon *daemon)
 {
-    if (daemon->has_lost_monitor || !monitor_has_exited(now_ns))
-        return;
     daemon->has_lost_monitor = true;
     log_error(PRIVILEGES_LOST, LOG_STRING("remedy", "restart weir-dataplane"));
 }

@@ -23,7 +23,7 @@ enum error privileges_seal(char *errbuf);
 // Tells the monitor that the file which it has read last is the running configuration.
 void privileges_commit(void);
 // Notices the end of the monitor. The data plane keeps serving without it.
-void privileges_turn(struct daemon *daemon, uint64_t now_ns);
+void privileges_lose_monitor(struct daemon *daemon); // after the monitor has exited
 
 // state_directory.c
 

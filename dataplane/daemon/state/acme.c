@@ -199,15 +199,16 @@ void daemon_acme_discard_damaged(const struct daemon *daemon)
     }
 }
 
-void daemon_acme_turn(struct daemon *daemon, uint64_t now_ns)
+uint64_t daemon_acme_turn(struct daemon *daemon, uint64_t now_ns)
 {
     struct daemon_acme *acme = &daemon->acme;
     if (acme->seen_ns == 0)
         acme->seen_ns = now_ns;
-    bool is_orphaned = daemon->config->acme.email && now_ns > acme->seen_ns + SILENCE_NS;
+    bool is_orphaned = daemon->config->acme.email && now_ns >= acme->seen_ns + SILENCE_NS;
     if (is_orphaned && !acme->is_orphaned)
         log_warning(ORPHANED, LOG_STRING("remedy", REMEDY));
     acme->is_orphaned = is_orphaned;
+    return daemon->config->acme.email && !is_orphaned ? acme->seen_ns + SILENCE_NS : UINT64_MAX;
 }
 
 const char *daemon_acme_warning(const struct daemon *daemon)

@@ -28,7 +28,7 @@ void daemon_acme_discard_damaged(const struct daemon *daemon);
 // Returns false if a stored certificate is damaged, or this user cannot read it.
 bool daemon_acme_can_load(const struct config *config);
 
-void daemon_acme_turn(struct daemon *daemon, uint64_t now_ns);
+uint64_t daemon_acme_turn(struct daemon *daemon, uint64_t now_ns);
 
 // Returns a warning for `weirctl show status` in static storage, or NULL.
 const char *daemon_acme_warning(const struct daemon *daemon);

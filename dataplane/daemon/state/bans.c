@@ -143,7 +143,7 @@ void daemon_bans_stop(struct daemon *daemon)
     bans_destroy(daemon->bans.table);
 }
 
-void daemon_bans_turn(struct daemon *daemon, uint64_t now_ns)
+uint64_t daemon_bans_turn(struct daemon *daemon, uint64_t now_ns)
 {
     struct daemon_bans *bans = &daemon->bans;
     uint64_t hosts_version = daemon->streams ? streams_hosts_version(daemon->streams) : 0;
@@ -153,7 +153,7 @@ void daemon_bans_turn(struct daemon *daemon, uint64_t now_ns)
         bans->hosts_version = hosts_version;
         configure(daemon);
     }
-    bans_turn(bans->table, now_ns);
+    return bans_turn(bans->table, now_ns);
 }
 
 void daemon_bans_judge(const struct config *config, struct reader *reader)

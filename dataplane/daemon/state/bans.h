@@ -26,7 +26,7 @@ json_t *daemon_bans_set_lists(struct daemon *daemon, struct block_lists *lists);
 // Call it after the planes have stopped.
 void daemon_bans_stop(struct daemon *daemon);
 // Brings the protected addresses up to date, and removes expired bans.
-void daemon_bans_turn(struct daemon *daemon, uint64_t now_ns);
+uint64_t daemon_bans_turn(struct daemon *daemon, uint64_t now_ns);
 
 #define BANS_EMPTY_LIST   "this block list is empty"
 #define BANS_EMPTY_REMEDY "check the job that writes it"

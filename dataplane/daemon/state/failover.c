@@ -47,14 +47,14 @@ static void add_backends(const struct daemon *daemon, json_t *servers)
     }
 }
 
-void failover_turn(struct daemon *daemon, uint64_t now_ns)
+uint64_t failover_turn(struct daemon *daemon, uint64_t now_ns)
 {
     struct daemon_failover *failover = &daemon->failover;
     uint64_t version = daemon->plane ? plane_tables_version(daemon->plane) : 0;
     if (daemon->streams)
         version += streams_health(daemon->streams)->changes + daemon_config_version(daemon);
     if (failover->version == version)
-        return;
+        return UINT64_MAX;
     failover->version = version;
     json_t *before = failover->servers;
     failover->servers = json_object();
@@ -73,4 +73,5 @@ void failover_turn(struct daemon *daemon, uint64_t now_ns)
     if (!json_equal(before, failover->servers))
         store(daemon);
     json_decref(before);
+    return UINT64_MAX;
 }

@@ -10,6 +10,7 @@
 
 #include "base/config/edit/discover.h"
 #include "base/log.h"
+#include "base/number.h"
 #include "base/os/clock.h"
 #include "base/os/state_store.h"
 #include "dataplane/daemon/control/faults.h"
@@ -133,7 +134,7 @@ static void drop_saved_results(struct daemon *daemon)
     health->restored_ns = UINT64_MAX;
 }
 
-void daemon_health_turn(struct daemon *daemon, uint64_t now_ns)
+uint64_t daemon_health_turn(struct daemon *daemon, uint64_t now_ns)
 {
     struct daemon_health *health = &daemon->health;
     if (health->restored_ns == 0) { // the first turn: starting the planes may have taken long
@@ -141,7 +142,7 @@ void daemon_health_turn(struct daemon *daemon, uint64_t now_ns)
         health->restored_ns = now_ns + RESTORED_NS;
     }
     bool reloaded = health->reviewed != daemon_config_version(daemon);
-    bool lost = !health->missing && now_ns > health->seen_ns + CHECKER_TIMEOUT_NS;
+    bool lost = !health->missing && now_ns >= health->seen_ns + CHECKER_TIMEOUT_NS;
     health->reviewed = daemon_config_version(daemon);
     if (lost) {
         health->missing = true;
@@ -152,10 +153,15 @@ void daemon_health_turn(struct daemon *daemon, uint64_t now_ns)
         log_warning(HEALTH_WARNING, LOG_STRING("remedy", HEALTH_REMEDY));
     if (reloaded && config_has_discover(daemon->config))
         log_warning(DISCOVER_WARNING, LOG_STRING("remedy", DISCOVER_REMEDY));
+    // Other services follow the servers' state, so a time that has passed asks for another turn.
+    uint64_t due_ns = lost ? now_ns : health->restored_ns;
     if (now_ns >= health->restored_ns)
         drop_saved_results(daemon);
     if (health->unsaved && health->path && now_ns >= health->saved_ns + SAVE_INTERVAL_NS) {
         health->saved_ns = now_ns;
         save(daemon);
     }
+    if (health->unsaved && health->path)
+        due_ns = min_u64(due_ns, health->saved_ns + SAVE_INTERVAL_NS);
+    return health->missing ? due_ns : min_u64(due_ns, health->seen_ns + CHECKER_TIMEOUT_NS);
 }

@@ -12,7 +12,7 @@
 // retired_listen() opens `upgrade.server` in a process that has been replaced. retired_stop()
 // closes it, and may be called twice.
 enum error retired_start(struct daemon *daemon, const struct takeover *takeover, char *errbuf);
-void retired_turn(struct daemon *daemon, uint64_t now_ns);
+uint64_t retired_turn(struct daemon *daemon, uint64_t now_ns);
 int retired_save(struct daemon *daemon, struct upgrade_state *state);
 void retired_listen(struct daemon *daemon);
 void retired_stop(struct daemon *daemon);

@@ -110,17 +110,21 @@ static void refresh(const struct daemon *daemon)
         list->in_gauges = streams_include_old(daemon->streams, list->readers, list->count);
 }
 
-void retired_turn(struct daemon *daemon, uint64_t now_ns)
+uint64_t retired_turn(struct daemon *daemon, uint64_t now_ns)
 {
     char byte;
     int fd;
     if (daemon->upgrade.server && monitor_receive(daemon->retired->inbox[0], &byte, 1, &fd) > 0 &&
         fd >= 0)
         ipc_server_adopt(daemon->upgrade.server, fd, now_ns);
-    if (!daemon->retired || now_ns < daemon->retired->refreshed_ns + REFRESH_NS)
-        return;
-    daemon->retired->refreshed_ns = now_ns;
-    refresh(daemon);
+    struct retired *list = daemon->retired;
+    if (!list || list->count == 0)
+        return UINT64_MAX;
+    if (now_ns >= list->refreshed_ns + REFRESH_NS) {
+        list->refreshed_ns = now_ns;
+        refresh(daemon);
+    }
+    return list->refreshed_ns + REFRESH_NS;
 }
 
 int retired_save(struct daemon *daemon, struct upgrade_state *state)

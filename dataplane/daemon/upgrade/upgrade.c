@@ -22,6 +22,7 @@
 #include "dataplane/daemon/upgrade/retired.h"
 
 #define TIMEOUT_DEFAULT_MS 60000
+#define POLL_NS            (2 * NANOSECONDS_PER_MILLISECOND)
 // How long the reply to a failed upgrade waits for the log to open again.
 #define RESUMING_NS (30 * NANOSECONDS_PER_SECOND)
 // How long the successor may take to open the ports and to load the flows.
@@ -401,14 +402,17 @@ static void await_resumption(struct daemon *daemon, uint64_t now_ns)
     conclude(daemon, UPGRADE_IDLE, now_ns);
 }
 
-void upgrade_turn(struct daemon *daemon, uint64_t now_ns)
+uint64_t upgrade_turn(struct daemon *daemon, uint64_t now_ns)
 {
+    if (!upgrade_is_active(daemon))
+        return UINT64_MAX;
     if (daemon->upgrade.phase == UPGRADE_RECOVERING)
         recover(daemon, now_ns);
     else if (daemon->upgrade.phase == UPGRADE_RESUMING)
         await_resumption(daemon, now_ns);
-    else if (upgrade_is_active(daemon))
+    else
         watch_successor(daemon, now_ns);
+    return now_ns + POLL_NS; // also after the last step, which runs the postponed requests
 }
 
 void upgrade_stop(struct daemon *daemon)

@@ -117,7 +117,7 @@ bool upgrade_keeps_ports(const char *layout, const struct config *config);
 // Returns true while changes must wait, because the successor would miss them.
 bool upgrade_is_active(const struct daemon *daemon);
 // Call it last in every iteration of the loop, and leave the loop at UPGRADE_DONE.
-void upgrade_turn(struct daemon *daemon, uint64_t now_ns);
+uint64_t upgrade_turn(struct daemon *daemon, uint64_t now_ns);
 // Kills a successor that is still starting.
 void upgrade_stop(struct daemon *daemon);
 

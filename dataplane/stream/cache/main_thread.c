@@ -1,19 +1,20 @@
 // The main thread as a user of the store: it waits for purges to become durable, and reads an
 // object from the disk tier for `cache explain`. Nothing is set up before the first such request.
+#include "base/os/main_wake.h"
 #include "dataplane/stream/cache/cache_priv.h"
 #include "dataplane/stream/cache/show_priv.h"
 
 #define LOAD_NS (50 * NANOSECONDS_PER_MILLISECOND) // for which the main thread may block
 
-// The main loop polls every PLANE_TURN_MS, so it needs no wake-up.
-static void ignore_wake(void *context)
+static void wake(void *context)
 {
+    main_wake();
 }
 
 struct cache_thread *cache_access_thread(struct http_cache *cache)
 {
     if (!cache->main_thread)
-        cache->main_thread = cache_thread_attach(cache->store, ignore_wake, NULL);
+        cache->main_thread = cache_thread_attach(cache->store, wake, NULL);
     return cache->main_thread;
 }
 

@@ -71,7 +71,8 @@ struct filter_service {
     // Runs before any worker adopts the configuration.
     void (*commit)(const struct service_context *context);
     void (*report)(const struct service_context *context, const struct service_report *report);
-    void (*turn)(const struct service_context *context, uint64_t now_ns);
+    // Runs whenever the main thread wakes. Returns when it must run again, or UINT64_MAX.
+    uint64_t (*turn)(const struct service_context *context, uint64_t now_ns);
     void (*retire)(void *state); // a successor serves
     void (*stop)(void *state);   // the workers are gone
 

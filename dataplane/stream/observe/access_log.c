@@ -1,6 +1,11 @@
 // The thread works in rounds. A worker fills one of its two blocks in even rounds and the other in
 // odd rounds, while the thread writes the block of the previous round. A block fills from its
 // start, so it touches only as many pages as one round needs.
+//
+// While lines arrive, a timer starts the rounds, so workers make no system call. After a round
+// without lines the thread sleeps, and the next line wakes it. No wake-up can be lost, because the
+// thread asks for one before it starts its last round. A line either goes into the block that this
+// round writes, or its worker has seen the new round, and therefore also the request.
 #include "dataplane/stream/observe/access_log.h"
 
 #include <errno.h>
@@ -8,6 +13,7 @@
 #include <limits.h>
 #include <poll.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,6 +27,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/number.h"
 #include "base/os/clock.h"
 #include "base/os/monitor_client.h"
 #include "base/os/pages.h"
@@ -31,14 +38,26 @@
 
 #define BLOCK_BYTES  (4U << 20)
 #define BLOCK_LINES  32768U
-#define GATHER_SIZE  (32U << 10) // shorter runs of lines share one write
-#define TRIM_ROUNDS  128U        // between two releases of unused pages
+#define GATHER_SIZE  (32U << 10)            // shorter runs of lines share one write
+#define TRIM_NS      NANOSECONDS_PER_SECOND // between two releases of unused pages
 #define TOPIC_END_NS (5 * NANOSECONDS_PER_SECOND)
 #define LOOK_NS      (10 * NANOSECONDS_PER_MILLISECOND)
 #define REOPEN_NS    (250 * NANOSECONDS_PER_MILLISECOND) // a reload waits so long for the new file
 // One round waits this long in all for a pipe, a socket or a topic. That bounds a stop.
 #define PATIENCE_NS NANOSECONDS_PER_SECOND
 #define LINES_SIZE  (4 * ACCESS_LINE_MAX)
+
+// The interval between two rounds lets the fullest block reach ROUND_FILL, within these limits. If
+// the load rises meanwhile, the worker whose block reaches WAKE_FILL starts the round.
+#define INTERVAL_MIN_NS (10 * NANOSECONDS_PER_MILLISECOND)
+#define INTERVAL_MAX_NS (100 * NANOSECONDS_PER_MILLISECOND)
+#define ROUND_FILL      (BLOCK_BYTES / 16)
+#define WAKE_FILL       (BLOCK_BYTES / 8)
+#define NEVER_WAKE      UINT32_MAX
+
+// The file of imported lines has no event, so it is polled.
+#define IMPORT_POLL_NS      (50 * NANOSECONDS_PER_MILLISECOND)
+#define IMPORT_IDLE_POLL_NS NANOSECONDS_PER_SECOND // while no other process is known to write
 
 struct access_file {
     int fd; // -1: a topic, or no access log
@@ -62,7 +81,8 @@ struct block {
 };
 
 struct access_queue {
-    const struct access_log *log;
+    struct access_log *log;
+    uint64_t clock_offset_ns;      // from monotonic time to real time; the worker's
     _Atomic uint32_t sequence;     // odd while the worker adds a line; writer: the worker
     uint32_t peak[2], resident[2]; // bytes of each block: used recently, and touched; the thread's
     _Alignas(64) struct block blocks[2];
@@ -72,14 +92,16 @@ struct access_log {
     // Workers read these for each line.
     _Atomic(struct access_file *) latest; // writer: the main thread
     _Atomic uint64_t round;               // writer: the thread
-    _Atomic uint64_t clock_offset_ns;     // from monotonic time to real time; writer: the thread
+    _Atomic uint32_t wake_fill; // the fill that must wake the thread; a worker sets NEVER_WAKE
 
     struct access_queue *queues[CONFIG_STREAM_CORES_MAX]; // owned; by worker
     uint32_t queue_count;
     pthread_t thread;
-    _Atomic bool stop;       // writer: the main thread
-    _Atomic int import_fd;   // writer: the main thread; -1: none
-    _Atomic uint32_t topics; // destinations that use a feed
+    sem_t wake;                   // posted after a change that needs a round
+    _Atomic bool stop;            // writer: the main thread
+    _Atomic int import_fd;        // writer: the main thread; -1: none
+    _Atomic bool expects_imports; // writer: the main thread
+    _Atomic uint32_t topics;      // destinations that use a feed
 
     // The rest is the thread's.
     struct worker_counts *counts;
@@ -89,6 +111,10 @@ struct access_log {
     bool torn;                      // the file ends with a part of a line
     bool is_stalled;                // the last write has failed, so the next one does not wait
     uint64_t waited_ns;             // in this round
+    struct trim {
+        uint64_t due_ns; // the end of the period in which `peak` is measured
+        bool has_pages;
+    } trims[2]; // by side of the blocks
     char lines[LINES_SIZE];
     char imported[LINES_SIZE];
 };
@@ -186,11 +212,17 @@ void access_file_close(struct access_file *file)
     free(file);
 }
 
+// Returns how full a block is, in bytes. Short lines use up `lines` before `text`.
+static uint32_t block_fill(const struct block *block)
+{
+    return MAX(block->size, block->count * (BLOCK_BYTES / BLOCK_LINES));
+}
+
 void access_log_put(const struct stream_counters *counters, const struct access_facts *facts,
                     const struct span *texts)
 {
     struct access_queue *queue = counters->log;
-    const struct access_log *log = queue->log;
+    struct access_log *log = queue->log;
     // Either the thread sees the odd sequence and waits, or the worker sees the new round and file.
     uint32_t sequence = atomic_fetch_add(&queue->sequence, 1);
     struct block *block = &queue->blocks[atomic_load(&log->round) % 2];
@@ -198,14 +230,20 @@ void access_log_put(const struct stream_counters *counters, const struct access_
     if (block->count == BLOCK_LINES || block->size > BLOCK_BYTES) {
         stats_add(&counters->worker->log_lost, 1);
     } else if (is_open(file)) {
-        uint64_t time_ns = atomic_load(&log->clock_offset_ns) + facts->ended_ns - facts->whole_ns;
+        if (block->count == 0) // the wall clock may have been set
+            queue->clock_offset_ns = clock_realtime_ns() - clock_monotonic_ns();
+        uint64_t time_ns = queue->clock_offset_ns + facts->ended_ns - facts->whole_ns;
         const struct access_record record = {facts, texts, time_ns};
         size_t size = access_record_format(&record, &file->format, block->text + block->size);
         block->lines[block->count++] = (struct block_line){file, time_ns, size};
         block->size += (uint32_t)size;
         stats_add(&counters->worker->log_records, 1);
     }
+    const uint32_t fill = block_fill(block);
     atomic_store_explicit(&queue->sequence, sequence + 2, memory_order_release);
+    if (fill >= atomic_load(&log->wake_fill) &&
+        atomic_exchange(&log->wake_fill, NEVER_WAKE) != NEVER_WAKE)
+        sem_post(&log->wake);
 }
 
 static void lose(struct access_log *log, uint32_t lines)
@@ -372,14 +410,15 @@ static const struct access_file *reopen_files(const struct access_log *log)
     }
 }
 
-// Takes one buffer of lines per round, so that a backlog does not overrun the log.
-static void import_lines(struct access_log *log)
+// Takes one buffer of lines per round, so that a backlog does not overrun the log. Returns
+// false if there were none.
+static bool import_lines(struct access_log *log)
 {
     int fd = atomic_load(&log->import_fd);
     off_t offset = fd < 0 ? -1 : lseek(fd, 0, SEEK_CUR);
     ssize_t size = offset < 0 ? 0 : pread(fd, log->imported, sizeof(log->imported), offset);
     if (size <= 0)
-        return;
+        return false;
     const struct access_file *file = reopen_files(log);
     const char *line = log->imported, *end = line + size;
     for (const char *last; (last = memchr(line, '\n', (size_t)(end - line))); line = last + 1) {
@@ -389,6 +428,7 @@ static void import_lines(struct access_log *log)
     }
     offset = lseek(fd, line - log->imported, SEEK_CUR);
     (void)fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, offset);
+    return line > log->imported;
 }
 
 static void move_block(struct access_log *log, const struct block *block,
@@ -407,8 +447,8 @@ static void move_block(struct access_log *log, const struct block *block,
     }
 }
 
-// Empties the block of `round`, and releases its pages if the load has fallen by half.
-static void reset_block(struct access_queue *queue, uint64_t round)
+// Empties the block of `round`, and with `trims` releases its pages if the load has halved.
+static void reset_block(struct access_queue *queue, uint64_t round, bool trims)
 {
     struct block *block = &queue->blocks[round % 2];
     uint32_t *peak = &queue->peak[round % 2], *resident = &queue->resident[round % 2];
@@ -417,7 +457,7 @@ static void reset_block(struct access_queue *queue, uint64_t round)
         *resident = *peak > *resident ? *peak : *resident;
         block->count = block->size = 0;
     }
-    if (round % TRIM_ROUNDS >= 2)
+    if (!trims)
         return;
     if (*peak < *resident / 2) {
         size_t start = (size_t)((char *)block - (char *)queue);
@@ -445,14 +485,18 @@ static void retire_files(struct access_log *log, const struct access_file *keep)
     }
 }
 
-static void run_round(struct access_log *log)
+// Returns the fill of the fullest block, or a substitute for other work. 0: nothing is left to do.
+static uint32_t run_round(struct access_log *log, uint64_t now_ns)
 {
     // Lines of later rounds go to this file or to a successor.
     const struct access_file *latest = reopen_files(log);
     uint64_t round = atomic_fetch_add(&log->round, 1);
     struct scheduling_batch batch = scheduling_batch_begin();
     log->waited_ns = 0;
-    import_lines(log);
+    uint32_t fill = import_lines(log) ? BLOCK_BYTES : 0;
+    struct trim *trim = &log->trims[round % 2];
+    const bool trims = now_ns >= trim->due_ns;
+    *trim = (struct trim){.due_ns = trims ? now_ns + TRIM_NS : trim->due_ns};
     for (uint32_t i = 0; i < log->queue_count; i++) {
         struct access_queue *queue = log->queues[i];
         uint32_t sequence = atomic_load(&queue->sequence);
@@ -463,27 +507,72 @@ static void run_round(struct access_log *log)
         }
         reopen_files(log);
         move_block(log, &queue->blocks[round % 2], &batch);
-        reset_block(queue, round);
+        fill = MAX(fill, block_fill(&queue->blocks[round % 2]));
+        reset_block(queue, round, trims);
+        trim->has_pages |= queue->resident[round % 2] > 0;
     }
     flush_lines(log);
     retire_files(log, latest);
-    if (latest->topic)
-        count_lost(log, access_topic_flush(latest->topic));
+    if (!latest->topic)
+        return fill;
+    if (fill == 0 && !access_topic_is_idle(latest->topic))
+        fill = 1; // a later round passes the rest on, or counts it as lost
+    count_lost(log, access_topic_flush(latest->topic));
+    return fill;
+}
+
+// Returns the time of the next round if no line arrives, or UINT64_MAX.
+static uint64_t idle_until_ns(const struct access_log *log, uint64_t now_ns)
+{
+    uint64_t until_ns = UINT64_MAX;
+    if (log->import_fd >= 0)
+        until_ns = now_ns + (log->expects_imports ? IMPORT_POLL_NS : IMPORT_IDLE_POLL_NS);
+    for (uint32_t side = 0; side < 2; side++) {
+        if (log->trims[side].has_pages)
+            until_ns = min_u64(until_ns, log->trims[side].due_ns);
+    }
+    return until_ns;
+}
+
+// Returns the next interval, after a block has reached `fill` in `took_ns`.
+static uint64_t next_interval_ns(uint32_t fill, uint64_t took_ns)
+{
+    const uint64_t interval_ns = min_u64(took_ns, INTERVAL_MAX_NS) * ROUND_FILL / fill;
+    return min_u64(max_u64(interval_ns, INTERVAL_MIN_NS), INTERVAL_MAX_NS);
+}
+
+// Takes all wake-ups, because the round that follows serves them all.
+static void await_wake(struct access_log *log, uint64_t until_ns)
+{
+    const struct timespec until = {(time_t)(until_ns / NANOSECONDS_PER_SECOND),
+                                   (long)(until_ns % NANOSECONDS_PER_SECOND)};
+    (void)sem_clockwait(&log->wake, CLOCK_MONOTONIC, &until);
+    while (sem_trywait(&log->wake) == 0)
+        continue;
 }
 
 static void *run(void *argument)
 {
     scheduling_become_background("weir-access-log");
     struct access_log *log = argument;
-    for (bool last = false; !last;) {
-        last = atomic_load_explicit(&log->stop, memory_order_acquire);
-        uint64_t began_ns = clock_monotonic_ns();
-        atomic_store(&log->clock_offset_ns, clock_realtime_ns() - began_ns);
-        run_round(log);
-        uint64_t took_ns = clock_monotonic_ns() - began_ns;
-        if (!last && took_ns < LOOK_NS)
-            nanosleep(&(struct timespec){.tv_nsec = (long)(LOOK_NS - took_ns)}, NULL);
+    for (uint64_t previous_ns = 0; !atomic_load(&log->stop);) {
+        const uint64_t began_ns = clock_monotonic_ns();
+        atomic_store(&log->wake_fill, NEVER_WAKE);
+        uint32_t fill = run_round(log, began_ns);
+        if (fill == 0) {
+            atomic_store(&log->wake_fill, 1);
+            fill = run_round(log, began_ns);
+        }
+        if (fill == 0) {
+            await_wake(log, idle_until_ns(log, began_ns));
+        } else {
+            const uint64_t interval_ns = next_interval_ns(fill, began_ns - previous_ns);
+            atomic_store(&log->wake_fill, interval_ns > INTERVAL_MIN_NS ? WAKE_FILL : NEVER_WAKE);
+            await_wake(log, began_ns + interval_ns);
+        }
+        previous_ns = began_ns;
     }
+    run_round(log, clock_monotonic_ns());
     retire_files(log, NULL);
     return NULL;
 }
@@ -493,6 +582,7 @@ static void free_log(struct access_log *log)
     for (uint32_t i = 0; i < log->queue_count; i++)
         pages_unmap(log->queues[i], sizeof(struct access_queue));
     access_file_close(log->oldest);
+    sem_destroy(&log->wake);
     free(log);
 }
 
@@ -503,7 +593,8 @@ enum error access_log_create(uint32_t workers, struct worker_counts *counts,
     if (!made)
         return ERROR_NO_MEMORY;
     CHECK(workers <= CONFIG_STREAM_CORES_MAX);
-    made->clock_offset_ns = clock_realtime_ns() - clock_monotonic_ns();
+    CHECK(sem_init(&made->wake, 0, 0) == 0);
+    made->wake_fill = NEVER_WAKE;
     made->import_fd = -1;
     made->counts = counts;
     char why[ERRBUF_SIZE];
@@ -534,6 +625,7 @@ void access_log_destroy(struct access_log *log)
     if (!log)
         return;
     atomic_store_explicit(&log->stop, true, memory_order_release);
+    sem_post(&log->wake);
     pthread_join(log->thread, NULL);
     free_log(log);
 }
@@ -550,6 +642,7 @@ void access_log_direct(struct access_log *log, struct access_file *file)
     log->topics += file->topic != NULL;
     previous->next = file;
     atomic_store(&log->latest, file);
+    sem_post(&log->wake);
     while (file->must_reopen && clock_monotonic_ns() < until_ns)
         nanosleep(&(struct timespec){.tv_nsec = NANOSECONDS_PER_MILLISECOND}, NULL);
 }
@@ -557,6 +650,13 @@ void access_log_direct(struct access_log *log, struct access_file *file)
 void access_log_import(struct access_log *log, int fd)
 {
     atomic_store(&log->import_fd, fd);
+    sem_post(&log->wake);
+}
+
+void access_log_expect_imports(struct access_log *log, bool expects_imports)
+{
+    if (atomic_exchange(&log->expects_imports, expects_imports) != expects_imports)
+        sem_post(&log->wake);
 }
 
 bool access_log_uses_feed(const struct access_log *log)
@@ -564,10 +664,12 @@ bool access_log_uses_feed(const struct access_log *log)
     return log->topics > 0;
 }
 
-void access_log_wait(const struct access_log *log, uint64_t timeout_ns)
+void access_log_wait(struct access_log *log, uint64_t timeout_ns)
 {
     // The next round may have read `latest` already. The one after it ends before a third begins.
     uint64_t mark = atomic_load(&log->round) + 3, until_ns = clock_monotonic_ns() + timeout_ns;
-    while (atomic_load(&log->round) < mark && clock_monotonic_ns() < until_ns)
+    while (atomic_load(&log->round) < mark && clock_monotonic_ns() < until_ns) {
+        sem_post(&log->wake);
         nanosleep(&(struct timespec){.tv_nsec = NANOSECONDS_PER_MILLISECOND}, NULL);
+    }
 }

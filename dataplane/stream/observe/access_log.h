@@ -42,8 +42,10 @@ void access_log_put(const struct stream_counters *counters, const struct access_
 // Makes the thread move the lines that other processes append to the file `fd` into this access
 // log. The file offset marks the next line. `fd` is borrowed; -1 stops it.
 void access_log_import(struct access_log *log, int fd);
+// Sets whether such a process is running. If none is, the thread rarely looks at the file.
+void access_log_expect_imports(struct access_log *log, bool expects_imports);
 
 // Returns true until the thread has closed its last topic.
 bool access_log_uses_feed(const struct access_log *log);
 // Waits until the thread has acted on all earlier calls, but no longer than the timeout.
-void access_log_wait(const struct access_log *log, uint64_t timeout_ns);
+void access_log_wait(struct access_log *log, uint64_t timeout_ns);

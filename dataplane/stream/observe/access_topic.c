@@ -103,6 +103,11 @@ static uint64_t take_lost(struct access_topic *topic)
     return lost;
 }
 
+bool access_topic_is_idle(const struct access_topic *topic)
+{
+    return topic->builder.batch.record_count == 0 && feed_is_idle(topic->feed);
+}
+
 uint64_t access_topic_flush(struct access_topic *topic)
 {
     hand_over(topic);

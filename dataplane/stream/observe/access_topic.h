@@ -16,6 +16,9 @@ void access_topic_begin(struct access_topic *topic);
 // Returns false, and does not take the line, if the batch is full and the log is busy.
 bool access_topic_add(struct access_topic *topic, struct span line, int64_t time_ms);
 
+// Returns true if the log has appended or lost every line.
+bool access_topic_is_idle(const struct access_topic *topic);
+
 // There are no more lines just now. Returns how many were lost since the last call.
 uint64_t access_topic_flush(struct access_topic *topic);
 

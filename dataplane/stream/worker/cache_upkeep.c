@@ -1,4 +1,5 @@
 // The main thread's work for the cache: it frees purged objects, and publishes the store's metrics.
+#include "base/os/main_wake.h"
 #include "dataplane/cache/purge.h"
 #include "dataplane/cache/tier.h"
 #include "dataplane/stream/worker/streams_priv.h"
@@ -63,22 +64,24 @@ struct catch_up *streams_catch_up(const struct streams *streams)
     return http_cache_catch_up(streams->cache);
 }
 
-void streams_keep_cache(struct streams *streams, uint64_t now_ns)
+uint64_t streams_keep_cache(struct streams *streams, uint64_t now_ns)
 {
     if (!streams->cache)
-        return;
+        return UINT64_MAX;
     struct cache_store *store = http_cache_store(streams->cache);
     purge_relay_receive(http_cache_relay(streams->cache), store);
     bool due = now_ns >= streams->cache_upkeep_ns;
     streams->cache_sweeps |= due;
     for (uint32_t i = 0; streams->cache_sweeps && i < SWEEP_STEPS_MAX; i++)
         streams->cache_sweeps = cache_store_sweep(store);
-    if (!due)
-        return;
-    catch_up_turn(streams_catch_up(streams), &streams->config->cache, (int64_t)clock_realtime_ms());
-    publish_memory(streams, store);
-    publish_disk(streams, store);
-    streams->cache_upkeep_ns = now_ns + UPKEEP_INTERVAL_NS;
+    if (due) {
+        catch_up_turn(streams_catch_up(streams), &streams->config->cache,
+                      (int64_t)clock_realtime_ms());
+        publish_memory(streams, store);
+        publish_disk(streams, store);
+        streams->cache_upkeep_ns = now_ns + UPKEEP_INTERVAL_NS;
+    }
+    return streams->cache_sweeps ? now_ns + MAIN_POLL_NS : streams->cache_upkeep_ns;
 }
 
 struct cache_store *streams_cache(const struct streams *streams)

@@ -162,6 +162,7 @@ static uint64_t include_gauge(struct streams *streams, size_t family,
 uint64_t streams_include_old(struct streams *streams, struct stats_reader *const *readers,
                              size_t count)
 {
+    access_log_expect_imports(streams->log, count > 0);
     include_gauge(streams, STREAM_CONNECTIONS, readers, count);
     return include_gauge(streams, STREAM_LISTENER, readers, count);
 }

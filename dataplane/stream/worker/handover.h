@@ -50,7 +50,8 @@ void streams_complete_takeover(struct streams *streams);
 // Returns the client connections in the statistics of any release's stream plane, or 0 for NULL.
 uint64_t streams_clients_in(const struct stats_reader *reader);
 // Makes the gauges of connections include those in the statistics of old processes. Entries may be
-// NULL. Returns the client connections that the listeners' gauges have gained.
+// NULL. Returns the client connections that the listeners' gauges have gained. The access log
+// polls for the lines of old processes while `count` is not 0.
 uint64_t streams_include_old(struct streams *streams, struct stats_reader *const *readers,
                              size_t count);
 

@@ -32,6 +32,7 @@ struct names {
     struct registry *slots; // by host name
     struct host *hosts;     // owned; by slot
     uint32_t limit;         // of `hosts`
+    uint64_t due_ns;        // the resolver's next deadline
     bool changed;
 };
 
@@ -195,8 +196,7 @@ static void read_result(struct names *names, uint32_t slot)
 static bool poll_hosts(struct names *names, uint64_t now_ns)
 {
     bool waiting = false;
-    if (names->limit > 0)
-        resolver_turn(names->resolver, now_ns);
+    names->due_ns = names->limit > 0 ? resolver_turn(names->resolver, now_ns) : UINT64_MAX;
     for (uint32_t slot = 0; slot < names->limit; slot++) {
         if (!names->hosts[slot].wanted)
             continue;
@@ -220,7 +220,12 @@ uint32_t names_failing(const struct names *names, char *example)
     return count;
 }
 
-bool names_turn(struct names *names, uint64_t now_ns)
+int names_fd(const struct names *names)
+{
+    return names->limit > 0 ? resolver_fd(names->resolver) : -1;
+}
+
+bool names_turn(struct names *names, uint64_t now_ns, uint64_t *due_ns)
 {
     for (uint32_t slot = 0; slot < names->limit; slot++) {
         struct host *host = &names->hosts[slot];
@@ -231,6 +236,7 @@ bool names_turn(struct names *names, uint64_t now_ns)
         *host = (struct host){.watch = NULL};
     }
     poll_hosts(names, now_ns);
+    *due_ns = names->due_ns;
     bool changed = names->changed;
     names->changed = false;
     return changed;

@@ -163,15 +163,17 @@ void filter_services_report(const struct streams *streams, const struct compiled
     }
 }
 
-void filter_services_turn(struct streams *streams, uint64_t now_ns)
+uint64_t filter_services_turn(struct streams *streams, uint64_t now_ns)
 {
+    uint64_t due_ns = UINT64_MAX;
     for (uint32_t i = 0; i < FILTER_COUNT; i++) {
         const struct filter_service *service = service_at(i);
         if (!service->turn)
             continue;
         const struct service_context context = context_of(streams, NULL, i);
-        service->turn(&context, now_ns);
+        due_ns = min_u64(due_ns, service->turn(&context, now_ns));
     }
+    return due_ns;
 }
 
 json_t *filter_services_save(struct streams *streams)

@@ -14,6 +14,7 @@
 #include "base/os/clock.h"
 #include "base/os/descriptors.h"
 #include "base/os/host.h"
+#include "base/os/main_wake.h"
 #include "base/os/numa.h"
 #include "dataplane/ban/bans.h"
 #include "dataplane/stream/proxy/udp_protocol.h"
@@ -487,17 +488,19 @@ void streams_destroy(struct streams *streams)
 }
 
 // New requests see a ban at once. This makes the workers end what is already in progress.
-static void announce_bans(struct streams *streams, uint64_t now_ns)
+static uint64_t announce_bans(struct streams *streams, uint64_t now_ns)
 {
-    if (!streams->bans || now_ns < streams->bans_sweep_ns ||
-        bans_version(streams->bans) == streams->bans_version)
-        return;
+    if (!streams->bans || bans_version(streams->bans) == streams->bans_version)
+        return UINT64_MAX;
+    if (now_ns < streams->bans_sweep_ns)
+        return streams->bans_sweep_ns;
     streams->bans_version = bans_version(streams->bans);
     streams->bans_sweep_ns = now_ns + BAN_SWEEP_INTERVAL_NS;
     for (uint32_t w = 0; w < streams->worker_count; w++) {
         atomic_store(&streams->workers[w].bans_changed, true);
         transport_wake(streams->workers[w].transport);
     }
+    return UINT64_MAX;
 }
 
 void streams_set_node_drained(struct streams *streams, bool drained)
@@ -518,17 +521,17 @@ uint64_t streams_stall_ns(struct streams *streams, uint64_t now_ns)
     return longest_ns;
 }
 
-void streams_turn(struct streams *streams, uint64_t now_ns)
+// A stalled worker cannot take new addresses, so the replies of DNS wait in their sockets.
+int streams_fd(const struct streams *streams)
 {
-    announce_bans(streams, now_ns);
-    streams_keep_cache(streams, now_ns);
-    filter_services_turn(streams, now_ns);
-    if (now_ns >= streams->states_due_ns) {
-        streams->states_due_ns = now_ns + NANOSECONDS_PER_SECOND;
-        streams_publish_states(streams);
-    }
-    if (find_stalled(streams) || !names_turn(streams->names, now_ns))
-        return;
+    return find_stalled(streams) ? -1 : names_fd(streams->names);
+}
+
+static uint64_t follow_names(struct streams *streams, uint64_t now_ns)
+{
+    uint64_t due_ns = now_ns + MAIN_POLL_NS;
+    if (find_stalled(streams) || !names_turn(streams->names, now_ns, &due_ns))
+        return due_ns;
     struct streams_plan plan;
     char why[ERRBUF_SIZE];
     if (prepare(streams, streams->compiled, &plan, why) == ERROR_NONE)
@@ -536,6 +539,20 @@ void streams_turn(struct streams *streams, uint64_t now_ns)
     else
         log_warning("new DNS addresses not applied; servers keep the previous ones",
                     LOG_STRING("why", why));
+    return now_ns; // a worker may have stalled meanwhile
+}
+
+uint64_t streams_turn(struct streams *streams, uint64_t now_ns)
+{
+    uint64_t due_ns = announce_bans(streams, now_ns);
+    due_ns = min_u64(due_ns, streams_keep_cache(streams, now_ns));
+    due_ns = min_u64(due_ns, filter_services_turn(streams, now_ns));
+    if (now_ns >= streams->states_due_ns) {
+        streams->states_due_ns = now_ns + NANOSECONDS_PER_SECOND;
+        streams_publish_states(streams);
+    }
+    due_ns = min_u64(due_ns, streams->states_due_ns);
+    return min_u64(due_ns, follow_names(streams, now_ns));
 }
 
 void streams_set_revision(struct streams *streams, uint64_t revision)

@@ -58,8 +58,11 @@ enum error streams_rehearse(const struct streams *streams, const struct config *
 // The part of it that holds after a restart, too: patterns, and files for TLS.
 enum error streams_rehearse_start(const struct config *config, char *why);
 
-// Once a turn of the main thread's loop: looks up hosts whose time is over, and sweeps the cache.
-void streams_turn(struct streams *streams, uint64_t now_ns);
+// Resolves host names, sweeps the cache and publishes metrics. Call it whenever the main thread
+// wakes, at the latest at the time that it returns, or when streams_fd() is readable.
+uint64_t streams_turn(struct streams *streams, uint64_t now_ns);
+// Returns a borrowed descriptor, or -1. Each call of streams_turn() may change it.
+int streams_fd(const struct streams *streams);
 
 // Returns the longest time for which a worker has been stuck. An idle worker sleeps, so each call
 // wakes the workers: call it about ten times per second.

@@ -65,13 +65,13 @@ enum error filter_services_start(struct streams *streams, char *errbuf);
 enum error filter_services_prepare(struct streams *streams, const struct compiled *compiled,
                                    char *errbuf);
 void filter_services_commit(struct streams *streams, const struct compiled *compiled);
-void filter_services_turn(struct streams *streams, uint64_t now_ns);
+uint64_t filter_services_turn(struct streams *streams, uint64_t now_ns);
 json_t *filter_services_save(struct streams *streams);
 void filter_services_retire(struct streams *streams);
 void filter_services_stop(struct streams *streams);
 
-// cache_upkeep.c
-void streams_keep_cache(struct streams *streams, uint64_t now_ns);
+// cache_upkeep.c: returns the time of the next call.
+uint64_t streams_keep_cache(struct streams *streams, uint64_t now_ns);
 
 // states.c: copies the states of the views to the metrics. Call it after a change of the
 // configuration, and every second for what the workers change.

@@ -121,18 +121,21 @@ static void report(const struct service_context *context, const struct service_r
     }
 }
 
-static void turn(const struct service_context *context, uint64_t now_ns)
+static uint64_t turn(const struct service_context *context, uint64_t now_ns)
 {
     struct waf_process *process = context->state;
     const struct firewall *firewall = context->shared;
-    if (!firewall || now_ns < process->publish_ns)
-        return;
+    if (!firewall)
+        return UINT64_MAX;
+    if (now_ns < process->publish_ns)
+        return process->publish_ns;
     process->publish_ns = now_ns + NANOSECONDS_PER_SECOND;
     for (uint32_t i = 0; i < waf_rules_count(firewall->rules) && i < FIREWALL_RULE_SLOTS; i++) {
         struct waf_rule_stats stats = waf_rules_stats(firewall->rules, i);
         stats_set(service_slot(context, METRIC_RULE_HITS, i), stats.hits);
         stats_set(service_slot(context, METRIC_RULE_TIME, i), stats.time_ns);
     }
+    return process->publish_ns;
 }
 
 const struct filter_service waf_service = {

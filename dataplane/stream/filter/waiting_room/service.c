@@ -5,7 +5,8 @@
 #include "dataplane/stream/filter/filter.h"
 #include "dataplane/stream/filter/waiting_room/rooms.h"
 
-#define ROOM_SLOTS (2 * CONFIG_WAITING_ROOMS_MAX + 1) // of two configurations, after slot 0
+#define ROOM_SLOTS     (2 * CONFIG_WAITING_ROOMS_MAX + 1) // of two configurations, after slot 0
+#define CLOCK_CHECK_NS (100 * NANOSECONDS_PER_MILLISECOND)
 
 struct room_service {
     struct room_state *file; // owned; NULL until there is a room
@@ -40,7 +41,7 @@ static enum error prepare(const struct service_context *context, char *errbuf)
 }
 
 // Otherwise a room would admit nobody until the clock has made up for a step back.
-static void follow_clock(const struct service_context *context, uint64_t monotonic_ns)
+static uint64_t follow_clock(const struct service_context *context, uint64_t monotonic_ns)
 {
     struct room_service *service = context->state;
     const struct waiting_rooms *rooms = service->has_retired ? NULL : context->shared;
@@ -48,6 +49,7 @@ static void follow_clock(const struct service_context *context, uint64_t monoton
     for (uint32_t i = 0; rooms && now_ns < service->seen_ns && i < rooms->count; i++)
         visitor_queue_rewind(&rooms->rooms[i].record->queue, service->seen_ns, now_ns);
     service->seen_ns = now_ns;
+    return rooms ? monotonic_ns + CLOCK_CHECK_NS : UINT64_MAX;
 }
 
 static void commit(const struct service_context *context)

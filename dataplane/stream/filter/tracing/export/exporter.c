@@ -1,7 +1,9 @@
 // The queues of the workers, and the thread that batches their spans and retries failed exports.
 // One batch is in flight at a time. While it is, or while it waits for a retry, the queues fill.
 #include <pthread.h>
+#include <semaphore.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 
 #include "base/check.h"
@@ -23,7 +25,8 @@
 #define SHUTDOWN_NS    (2 * NANOSECONDS_PER_SECOND)
 
 struct trace_queue {
-    struct mailbox *mailbox; // owned
+    _Alignas(64) _Atomic bool must_wake; // set by the thread, cleared by the worker
+    struct mailbox *mailbox;             // owned
     struct trace_exporter *exporter;
 };
 
@@ -34,6 +37,7 @@ struct trace_exporter {
     _Atomic uint64_t stop_ns;               // writer: the main thread; the end of the final flush
     _Atomic(struct trace_collector *) next; // writer: the main thread; the thread takes it
     pthread_t thread;
+    sem_t wake;
 
     // The thread's own:
     struct trace_collector *collector; // NULL until the first is taken
@@ -59,7 +63,10 @@ static uint32_t messages_of(const struct trace_record *record)
 
 bool trace_queue_put(struct trace_queue *queue, const struct trace_record *record)
 {
-    return mailbox_send_many(queue->mailbox, record, messages_of(record));
+    const bool fits = mailbox_send_many(queue->mailbox, record, messages_of(record));
+    if (atomic_exchange(&queue->must_wake, false))
+        sem_post(&queue->exporter->wake);
+    return fits;
 }
 
 bool trace_queue_admit_client(struct trace_queue *queue, uint32_t per_second, uint64_t now_ns)
@@ -178,6 +185,20 @@ static void flush(struct trace_exporter *self)
                     LOG_STRING("why", "the collector is unavailable or too slow"));
 }
 
+// No wake-up can be lost, because both sides exchange `must_wake`. If the worker is first, this
+// thread sees its record. Otherwise the worker sees the flag.
+static void await_spans(struct trace_exporter *self)
+{
+    for (uint32_t i = 0; i < self->queue_count; i++)
+        (void)atomic_exchange(&self->queues[i].must_wake, true);
+    fill_batch(self, clock_monotonic_ns());
+    if (self->batch_spans > 0)
+        return;
+    (void)sem_wait(&self->wake);
+    while (sem_trywait(&self->wake) == 0)
+        continue;
+}
+
 static void *run(void *argument)
 {
     scheduling_become_background("weir-tracing");
@@ -190,8 +211,10 @@ static void *run(void *argument)
         bool full = self->batch_size >= BATCH_SIZE && !self->backoff_ns;
         if (self->batch_spans > 0 && (full || now_ns >= self->send_ns))
             send_batch(self);
-        else
+        else if (self->batch_spans > 0)
             nanosleep(&pause, NULL);
+        else
+            await_spans(self);
     }
     flush(self);
     return NULL;
@@ -202,15 +225,19 @@ static void free_exporter(struct trace_exporter *self)
     for (uint32_t i = 0; i < self->queue_count; i++)
         mailbox_destroy(self->queues[i].mailbox);
     trace_collector_destroy(self->collector);
+    sem_destroy(&self->wake);
     free(self);
 }
 
 enum error trace_exporter_create(uint32_t workers, struct tracing_counts *counts,
                                  struct trace_exporter **exporter)
 {
-    struct trace_exporter *self = calloc(1, sizeof(*self) + workers * sizeof(self->queues[0]));
+    const size_t size = sizeof(struct trace_exporter) + (workers * sizeof(struct trace_queue));
+    struct trace_exporter *self = aligned_alloc(_Alignof(struct trace_exporter), size);
     if (!self)
         return ERROR_NO_MEMORY;
+    memset(self, 0, size);
+    CHECK(sem_init(&self->wake, 0, 0) == 0);
     self->counts = counts;
     random_os_bytes(&self->random, sizeof(self->random));
     enum error error = ERROR_NONE;
@@ -234,6 +261,7 @@ void trace_exporter_destroy(struct trace_exporter *exporter)
     if (!exporter)
         return;
     atomic_store(&exporter->stop_ns, clock_monotonic_ns() + SHUTDOWN_NS);
+    sem_post(&exporter->wake);
     pthread_join(exporter->thread, NULL);
     free_exporter(exporter);
 }
@@ -242,6 +270,7 @@ void trace_exporter_direct(struct trace_exporter *exporter, struct trace_collect
 {
     CHECK(collector);
     trace_collector_destroy(atomic_exchange(&exporter->next, collector));
+    sem_post(&exporter->wake);
 }
 
 struct trace_queue *trace_exporter_queue(struct trace_exporter *exporter, uint32_t worker)
