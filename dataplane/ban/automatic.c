@@ -4,7 +4,7 @@
 #include "base/hash/siphash.h"
 #include "base/log.h"
 #include "base/os/clock.h"
-#include "base/os/main_wake.h"
+#include "base/os/wakeup.h"
 #include "dataplane/ban/bans_priv.h"
 
 // A node that cannot hold this small set must not run with an incomplete one.

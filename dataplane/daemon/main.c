@@ -20,8 +20,8 @@
 #include "base/os/clock.h"
 #include "base/os/descriptors.h"
 #include "base/os/file.h"
-#include "base/os/main_wake.h"
 #include "base/os/notify.h"
+#include "base/os/wakeup.h"
 #include "base/placement/upgrade.h"
 #include "base/version.h"
 #include "dataplane/cache/tier.h"
@@ -388,18 +388,17 @@ enum event_source {
     EVENT_SERVICES,
 };
 
-// Sleeps until one of `fds` has an event, or until `due_ns`.
-static void await_events(struct pollfd *fds, uint32_t count, uint64_t due_ns)
+// Sleeps until one of `fds` has an event, or until `due_ns`. Returns true after an event.
+static bool await_events(struct pollfd *fds, uint32_t count, uint64_t due_ns)
 {
-    const uint64_t wait_ns = due_ns - min_u64(due_ns, clock_monotonic_ns());
-    const struct timespec wait = {(time_t)(wait_ns / NANOSECONDS_PER_SECOND),
-                                  (long)(wait_ns % NANOSECONDS_PER_SECOND)};
-    if (ppoll(fds, count, &wait, NULL) >= 0 || errno == EINTR)
-        return;
-    // The limit of open files is below `count`. Reading these descriptors never blocks.
-    nanosleep(&(struct timespec){.tv_nsec = (long)min_u64(wait_ns, MAIN_POLL_NS)}, NULL);
+    const int ready = wakeup_poll(fds, count, due_ns);
+    if (ready >= 0 || errno == EINTR)
+        return ready > 0;
+    // Memory is short, or the limit of open files is below `count`. These reads never block.
+    poll(NULL, 0, PLANE_TURN_MS);
     for (uint32_t i = 0; i < EVENT_SERVICES; i++)
         fds[i].revents = POLLIN;
+    return true;
 }
 
 // Does the work of one iteration. Returns the time until which the loop may sleep.
@@ -431,14 +430,18 @@ static int loop(struct daemon *daemon, int wake_fd)
             [EVENT_WAKE] = {.fd = wake_fd, .events = POLLIN},
             [EVENT_REQUEST] = {.fd = ipc_server_fd(daemon->server), .events = POLLIN},
         };
-        await_events(fds, EVENT_SERVICES + services_watch(daemon, fds + EVENT_SERVICES), due_ns);
+        const bool had_event = await_events(
+            fds, EVENT_SERVICES + services_watch(daemon, fds + EVENT_SERVICES), due_ns);
         if ((fds[EVENT_SIGNAL].revents && !take_signals(daemon)) ||
             (daemon->announce.stopping && services_may_stop(daemon, clock_monotonic_ns())))
             break;
         if (fds[EVENT_WAKE].revents)
             main_wake_clear();
         services_handle_events(daemon, fds + EVENT_SERVICES);
-        due_ns = turn(daemon, fds[EVENT_REQUEST].revents, clock_monotonic_ns());
+        const uint64_t now_ns = clock_monotonic_ns();
+        due_ns = turn(daemon, fds[EVENT_REQUEST].revents, now_ns);
+        if (had_event) // a service may follow the change of one that runs after it
+            due_ns = min_u64(due_ns, now_ns + MAIN_POLL_NS);
     }
     return daemon->upgrade.phase == UPGRADE_LOST_PORTS ? EXIT_FAILURE : EXIT_SUCCESS;
 }

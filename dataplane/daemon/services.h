@@ -36,8 +36,9 @@ struct service {
     // `takeover` has what the predecessor has saved. It is NULL except in an upgrade.
     enum error (*start)(struct daemon *daemon, const struct takeover *takeover, char *errbuf);
     // Runs in every iteration of the loop, in reverse order, after signals and requests. Returns
-    // the time until which the loop may sleep, or UINT64_MAX. After a change that other services
-    // follow, that is `now_ns`. Another thread that has work for it calls main_wake().
+    // the time until which the loop may sleep, or UINT64_MAX. One more iteration follows each
+    // event. After a change without an event that other services follow, return `now_ns`. Another
+    // thread that has work for it calls main_wake().
     uint64_t (*turn)(struct daemon *daemon, uint64_t now_ns);
     // Returns a descriptor whose events end the next sleep, or one of -1. After such an event,
     // `on_event` runs before any `turn`. One of them must consume the event.

@@ -2,9 +2,9 @@
 
 #include "base/config/config.h"
 #include "base/config/origins.h"
-#include "base/os/main_wake.h"
 #include "base/os/scheduling.h"
 #include "base/os/shortage.h"
+#include "base/os/wakeup.h"
 #include "dataplane/daemon/config/diagnosis.h"
 #include "dataplane/stream/worker/expiry.h"
 #include "dataplane/stream/worker/services.h"

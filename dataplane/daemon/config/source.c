@@ -8,8 +8,8 @@
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "base/os/file.h"
-#include "base/os/main_wake.h"
 #include "base/os/shortage.h"
+#include "base/os/wakeup.h"
 #include "dataplane/daemon/config/warnings.h"
 
 #define COMPARISON_S 2

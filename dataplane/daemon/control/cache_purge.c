@@ -223,7 +223,7 @@ uint64_t cache_purge_turn(struct daemon *daemon, uint64_t now_ns)
     commit->is_replying = true;
     ipc_server_resume(daemon->server, now_ns);
     commit->is_replying = false;
-    return now_ns; // other postponed requests have run too
+    return now_ns; // a resumed request may be another purge
 }
 
 void cache_purge_stop(struct daemon *daemon)

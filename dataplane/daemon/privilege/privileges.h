@@ -22,8 +22,8 @@ enum error privileges_separate(struct daemon *daemon, bool is_successor, char *e
 enum error privileges_seal(char *errbuf);
 // Tells the monitor that the file which it has read last is the running configuration.
 void privileges_commit(void);
-// Notices the end of the monitor. The data plane keeps serving without it.
-void privileges_lose_monitor(struct daemon *daemon); // after the monitor has exited
+// Records that the monitor has exited. The data plane keeps serving without it.
+void privileges_lose_monitor(struct daemon *daemon);
 
 // state_directory.c
 

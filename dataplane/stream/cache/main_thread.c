@@ -1,6 +1,6 @@
 // The main thread as a user of the store: it waits for purges to become durable, and reads an
 // object from the disk tier for `cache explain`. Nothing is set up before the first such request.
-#include "base/os/main_wake.h"
+#include "base/os/wakeup.h"
 #include "dataplane/stream/cache/cache_priv.h"
 #include "dataplane/stream/cache/show_priv.h"
 

@@ -13,7 +13,6 @@
 #include <limits.h>
 #include <poll.h>
 #include <pthread.h>
-#include <semaphore.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -33,6 +32,7 @@
 #include "base/os/pages.h"
 #include "base/os/scheduling.h"
 #include "base/os/shortage.h"
+#include "base/os/wakeup.h"
 #include "base/os/write_error.h"
 #include "dataplane/stream/observe/access_topic.h"
 
@@ -55,9 +55,7 @@
 #define WAKE_FILL       (BLOCK_BYTES / 8)
 #define NEVER_WAKE      UINT32_MAX
 
-// The file of imported lines has no event, so it is polled.
-#define IMPORT_POLL_NS      (50 * NANOSECONDS_PER_MILLISECOND)
-#define IMPORT_IDLE_POLL_NS NANOSECONDS_PER_SECOND // while no other process is known to write
+#define IMPORT_POLL_NS (50 * NANOSECONDS_PER_MILLISECOND) // the file of imports has no event
 
 struct access_file {
     int fd; // -1: a topic, or no access log
@@ -111,10 +109,7 @@ struct access_log {
     bool torn;                      // the file ends with a part of a line
     bool is_stalled;                // the last write has failed, so the next one does not wait
     uint64_t waited_ns;             // in this round
-    struct trim {
-        uint64_t due_ns; // the end of the period in which `peak` is measured
-        bool has_pages;
-    } trims[2]; // by side of the blocks
+    uint64_t trim_ns[2]; // for each block: the end of the period in which `peak` is measured
     char lines[LINES_SIZE];
     char imported[LINES_SIZE];
 };
@@ -494,9 +489,9 @@ static uint32_t run_round(struct access_log *log, uint64_t now_ns)
     struct scheduling_batch batch = scheduling_batch_begin();
     log->waited_ns = 0;
     uint32_t fill = import_lines(log) ? BLOCK_BYTES : 0;
-    struct trim *trim = &log->trims[round % 2];
-    const bool trims = now_ns >= trim->due_ns;
-    *trim = (struct trim){.due_ns = trims ? now_ns + TRIM_NS : trim->due_ns};
+    const bool trims = now_ns >= log->trim_ns[round % 2];
+    if (trims)
+        log->trim_ns[round % 2] = now_ns + TRIM_NS;
     for (uint32_t i = 0; i < log->queue_count; i++) {
         struct access_queue *queue = log->queues[i];
         uint32_t sequence = atomic_load(&queue->sequence);
@@ -509,7 +504,6 @@ static uint32_t run_round(struct access_log *log, uint64_t now_ns)
         move_block(log, &queue->blocks[round % 2], &batch);
         fill = MAX(fill, block_fill(&queue->blocks[round % 2]));
         reset_block(queue, round, trims);
-        trim->has_pages |= queue->resident[round % 2] > 0;
     }
     flush_lines(log);
     retire_files(log, latest);
@@ -521,34 +515,11 @@ static uint32_t run_round(struct access_log *log, uint64_t now_ns)
     return fill;
 }
 
-// Returns the time of the next round if no line arrives, or UINT64_MAX.
-static uint64_t idle_until_ns(const struct access_log *log, uint64_t now_ns)
-{
-    uint64_t until_ns = UINT64_MAX;
-    if (log->import_fd >= 0)
-        until_ns = now_ns + (log->expects_imports ? IMPORT_POLL_NS : IMPORT_IDLE_POLL_NS);
-    for (uint32_t side = 0; side < 2; side++) {
-        if (log->trims[side].has_pages)
-            until_ns = min_u64(until_ns, log->trims[side].due_ns);
-    }
-    return until_ns;
-}
-
 // Returns the next interval, after a block has reached `fill` in `took_ns`.
 static uint64_t next_interval_ns(uint32_t fill, uint64_t took_ns)
 {
     const uint64_t interval_ns = min_u64(took_ns, INTERVAL_MAX_NS) * ROUND_FILL / fill;
     return min_u64(max_u64(interval_ns, INTERVAL_MIN_NS), INTERVAL_MAX_NS);
-}
-
-// Takes all wake-ups, because the round that follows serves them all.
-static void await_wake(struct access_log *log, uint64_t until_ns)
-{
-    const struct timespec until = {(time_t)(until_ns / NANOSECONDS_PER_SECOND),
-                                   (long)(until_ns % NANOSECONDS_PER_SECOND)};
-    (void)sem_clockwait(&log->wake, CLOCK_MONOTONIC, &until);
-    while (sem_trywait(&log->wake) == 0)
-        continue;
 }
 
 static void *run(void *argument)
@@ -564,11 +535,12 @@ static void *run(void *argument)
             fill = run_round(log, began_ns);
         }
         if (fill == 0) {
-            await_wake(log, idle_until_ns(log, began_ns));
+            const bool polls = log->import_fd >= 0 && log->expects_imports;
+            wakeup_await(&log->wake, polls ? began_ns + IMPORT_POLL_NS : UINT64_MAX);
         } else {
             const uint64_t interval_ns = next_interval_ns(fill, began_ns - previous_ns);
             atomic_store(&log->wake_fill, interval_ns > INTERVAL_MIN_NS ? WAKE_FILL : NEVER_WAKE);
-            await_wake(log, began_ns + interval_ns);
+            wakeup_await(&log->wake, began_ns + interval_ns);
         }
         previous_ns = began_ns;
     }

@@ -1,5 +1,5 @@
 // The main thread's work for the cache: it frees purged objects, and publishes the store's metrics.
-#include "base/os/main_wake.h"
+#include "base/os/wakeup.h"
 #include "dataplane/cache/purge.h"
 #include "dataplane/cache/tier.h"
 #include "dataplane/stream/worker/streams_priv.h"

@@ -41,24 +41,6 @@ static bool end_period(struct load_peaks *peaks, uint64_t load, uint64_t fall_mi
     return has_halved;
 }
 
-// Returns true if a later period would end with memory to return, should the load stay as it is.
-static bool will_halve(const struct load_peaks *peaks, uint64_t load, uint64_t fall_min)
-{
-    return max_u64(peaks->before, peaks->period) >= (2 * load) + fall_min;
-}
-
-static void end_periods(struct memory_watch *watch, struct transport *transport,
-                        struct proxy *proxy, uint64_t bytes, uint64_t connections)
-{
-    bool has_halved = end_period(&watch->bytes, bytes, FALL_MIN_BYTES);
-    if (end_period(&watch->connections, connections, FALL_MIN_CONNECTIONS) || has_halved) {
-        proxy_trim(proxy);
-        transport_trim(transport);
-        heap_trim();
-    }
-    watch->next_ns = transport_now_ns(transport) + PERIOD_NS;
-}
-
 uint64_t memory_watch_run(struct memory_watch *watch, struct transport *transport,
                           struct proxy *proxy)
 {
@@ -69,10 +51,13 @@ uint64_t memory_watch_run(struct memory_watch *watch, struct transport *transpor
         warn_if_short(usage);
     watch->bytes.period = max_u64(watch->bytes.period, usage->used_bytes);
     watch->connections.period = max_u64(watch->connections.period, connections);
-    if (now_ns >= watch->next_ns)
-        end_periods(watch, transport, proxy, usage->used_bytes, connections);
-    const bool has_work = memory_is_short(usage) ||
-                          will_halve(&watch->bytes, usage->used_bytes, FALL_MIN_BYTES) ||
-                          will_halve(&watch->connections, connections, FALL_MIN_CONNECTIONS);
-    return has_work ? watch->next_ns : UINT64_MAX;
+    if (now_ns < watch->next_ns)
+        return watch->next_ns;
+    bool has_halved = end_period(&watch->bytes, usage->used_bytes, FALL_MIN_BYTES);
+    if (end_period(&watch->connections, connections, FALL_MIN_CONNECTIONS) || has_halved) {
+        proxy_trim(proxy);
+        transport_trim(transport);
+        heap_trim();
+    }
+    return watch->next_ns = now_ns + PERIOD_NS;
 }

@@ -33,10 +33,9 @@ enum error names_inherit(struct names *names, const struct config *config, const
                          char *why);
 
 // Sends queries and handles replies without blocking. Returns true if a host's addresses changed.
-// Call it again at `*due_ns`, or when names_fd() is readable. That is -1 if no host was ever
-// wanted.
+// Call it again at `*due_ns`, or when names_fd() is readable.
 bool names_turn(struct names *names, uint64_t now_ns, uint64_t *due_ns);
-int names_fd(const struct names *names);
+int names_fd(const struct names *names); // -1 if no host was ever wanted
 
 // Returns the number of hosts whose last lookup has failed. `example` (ERRBUF_SIZE bytes) gets the
 // name and the error of one.

@@ -1,9 +1,7 @@
 // The queues of the workers, and the thread that batches their spans and retries failed exports.
 // One batch is in flight at a time. While it is, or while it waits for a retry, the queues fill.
 #include <pthread.h>
-#include <semaphore.h>
 #include <stdlib.h>
-#include <string.h>
 #include <time.h>
 
 #include "base/check.h"
@@ -13,6 +11,7 @@
 #include "base/os/clock.h"
 #include "base/os/scheduling.h"
 #include "base/os/shortage.h"
+#include "base/os/wakeup.h"
 #include "dataplane/stream/filter/tracing/export/collector_priv.h"
 
 #define QUEUE_MESSAGES 16384U                              // per worker: 4 MiB
@@ -25,8 +24,7 @@
 #define SHUTDOWN_NS    (2 * NANOSECONDS_PER_SECOND)
 
 struct trace_queue {
-    _Alignas(64) _Atomic bool must_wake; // set by the thread, cleared by the worker
-    struct mailbox *mailbox;             // owned
+    struct mailbox *mailbox; // owned
     struct trace_exporter *exporter;
 };
 
@@ -38,6 +36,7 @@ struct trace_exporter {
     _Atomic(struct trace_collector *) next; // writer: the main thread; the thread takes it
     pthread_t thread;
     sem_t wake;
+    _Atomic bool must_wake; // set by the thread, cleared by the worker that wakes it
 
     // The thread's own:
     struct trace_collector *collector; // NULL until the first is taken
@@ -64,8 +63,9 @@ static uint32_t messages_of(const struct trace_record *record)
 bool trace_queue_put(struct trace_queue *queue, const struct trace_record *record)
 {
     const bool fits = mailbox_send_many(queue->mailbox, record, messages_of(record));
-    if (atomic_exchange(&queue->must_wake, false))
-        sem_post(&queue->exporter->wake);
+    struct trace_exporter *exporter = queue->exporter;
+    if (atomic_load(&exporter->must_wake) && atomic_exchange(&exporter->must_wake, false))
+        sem_post(&exporter->wake);
     return fits;
 }
 
@@ -185,18 +185,14 @@ static void flush(struct trace_exporter *self)
                     LOG_STRING("why", "the collector is unavailable or too slow"));
 }
 
-// No wake-up can be lost, because both sides exchange `must_wake`. If the worker is first, this
-// thread sees its record. Otherwise the worker sees the flag.
+// A worker reads `must_wake` without a fence, so it can miss the flag. Its next span, or the limit
+// on the sleep, then ends the wait.
 static void await_spans(struct trace_exporter *self)
 {
-    for (uint32_t i = 0; i < self->queue_count; i++)
-        (void)atomic_exchange(&self->queues[i].must_wake, true);
+    atomic_store(&self->must_wake, true);
     fill_batch(self, clock_monotonic_ns());
-    if (self->batch_spans > 0)
-        return;
-    (void)sem_wait(&self->wake);
-    while (sem_trywait(&self->wake) == 0)
-        continue;
+    if (self->batch_spans == 0)
+        wakeup_await(&self->wake, UINT64_MAX);
 }
 
 static void *run(void *argument)
@@ -232,11 +228,9 @@ static void free_exporter(struct trace_exporter *self)
 enum error trace_exporter_create(uint32_t workers, struct tracing_counts *counts,
                                  struct trace_exporter **exporter)
 {
-    const size_t size = sizeof(struct trace_exporter) + (workers * sizeof(struct trace_queue));
-    struct trace_exporter *self = aligned_alloc(_Alignof(struct trace_exporter), size);
+    struct trace_exporter *self = calloc(1, sizeof(*self) + workers * sizeof(self->queues[0]));
     if (!self)
         return ERROR_NO_MEMORY;
-    memset(self, 0, size);
     CHECK(sem_init(&self->wake, 0, 0) == 0);
     self->counts = counts;
     random_os_bytes(&self->random, sizeof(self->random));
