@@ -96,6 +96,7 @@ gate = {
   'stream/tracing': [20, 'dataplane/stream/filter/tracing'],
   'stream/waiting_room': [20, 'dataplane/stream/filter/waiting_room controlplane/cli/commands/traffic'],
   'control/control_upgrade': [10, 'controlplane/cluster controlplane/commit'],
+  'stream/idle': [20, 'dataplane/daemon dataplane/stream/observe base/os/wakeup.c tests/smoke/no_timeouts.c'],
   'stream/stalls': [10, 'dataplane/daemon dataplane/stream/worker'],
   'control/discovery': [10, 'controlplane/discovery base/resolver'],
   'control/observability': [10, 'controlplane/metrics dataplane/stream/observe configs/observability'],
@@ -197,6 +198,9 @@ endif
 shift_clock = shared_module('shift_clock', 'shift_clock.c',
   override_options: ['b_lto=false', 'b_sanitize=none'])
 
+no_timeouts = shared_module('no_timeouts', 'no_timeouts.c',
+  override_options: ['b_lto=false', 'b_sanitize=none'])
+
 # Valgrind cannot run AVX-512, which a native build may use.
 shared_writes = []
 valgrind_dep = dependency('valgrind', required: false, include_type: 'system')
@@ -233,6 +237,7 @@ other_programs = {
   'clocks': shift_clock,
   'end_to_end': pktgen,
   'exercises': [pktgen, macro_programs],
+  'idle': no_timeouts,
   'incidents': shift_clock,
   'log_recovery': shift_clock,
   'broken_journal': faulty_daemons,
