@@ -1,6 +1,7 @@
 #include "base/os/wakeup.h"
 
 #include <sys/eventfd.h>
+#include <time.h>
 
 #include "base/number.h"
 

@@ -96,7 +96,7 @@ gate = {
   'stream/tracing': [20, 'dataplane/stream/filter/tracing'],
   'stream/waiting_room': [20, 'dataplane/stream/filter/waiting_room controlplane/cli/commands/traffic'],
   'control/control_upgrade': [10, 'controlplane/cluster controlplane/commit'],
-  'stream/idle': [20, 'dataplane/daemon dataplane/stream/observe base/os/wakeup.c tests/smoke/no_timeouts.c'],
+  'stream/wakeups': [20, 'dataplane/daemon dataplane/stream/observe base/os/wakeup.c tests/smoke/no_timeouts.c'],
   'stream/stalls': [10, 'dataplane/daemon dataplane/stream/worker'],
   'control/discovery': [10, 'controlplane/discovery base/resolver'],
   'control/observability': [10, 'controlplane/metrics dataplane/stream/observe configs/observability'],
@@ -237,7 +237,6 @@ other_programs = {
   'clocks': shift_clock,
   'end_to_end': pktgen,
   'exercises': [pktgen, macro_programs],
-  'idle': no_timeouts,
   'incidents': shift_clock,
   'log_recovery': shift_clock,
   'broken_journal': faulty_daemons,
@@ -255,6 +254,7 @@ other_programs = {
   'tunnel_mtu': weir_member,
   'tunnels': weir_member,
   'via_vip': weir_member,
+  'wakeups': no_timeouts,
 }
 
 foreach path, row : gate + long

@@ -162,7 +162,7 @@ class Events(IdleTest):
         networks = "".join(f"2001:db8:{n >> 16:x}:{n & 65535:x}::/64\n" for n in range(0, 600000, 2))
         plane.write({**config, "bans": {"block-lists": [self.file("list", networks.encode())]}})
         plane.process.signal(signal.SIGHUP)
-        plane.process.wait_for_words("configuration reloaded", 30)
+        plane.process.wait_for_words("block lists reloaded", 30)
 
     def test_a_reply_of_dns_moves_a_server(self):
         is_asked, may_reply = threading.Event(), threading.Event()
