@@ -8,6 +8,7 @@ import os
 import pathlib
 import re
 import signal
+import socket
 import threading
 import time
 
@@ -81,7 +82,7 @@ class IdleTest(StreamTest):
 
     def connect(self):
         connection = self.enterContext(contextlib.closing(
-            http.client.HTTPConnection(HOST, PLAIN, 60)))
+            http.client.HTTPConnection(HOST, PLAIN, 60, (OTHER, 0))))
         with self.here.entered():
             connection.connect()
         return connection
@@ -142,19 +143,19 @@ class Events(IdleTest):
             wait_until(self.collector.has_export.is_set, 30, "the span")
             self.wait_for_sleep(plane)
 
-    def test_an_automatic_ban_ends_the_other_connections(self):
-        self.start(self.site(
-            listeners=[{"name": "web", "address": f"{HOST}:{PLAIN}", "rate-limits": ["all"]}],
-            **{"rate-limits": [{"name": "all", "key": "address", "rate": "1/d",
-                                "ban-after": "2/h"}]}))
-        first, second = (self.enterContext(contextlib.closing(
-            http.client.HTTPConnection(HOST, PLAIN, 30, (OTHER, 0)))) for _ in range(2))
-        with self.here.entered(), contextlib.suppress(ConnectionError):
-            self.assertEqual(200, status_of(first))
-            for _ in range(3):
-                status_of(second)
-        with contextlib.suppress(ConnectionResetError):
-            self.assertEqual(b"", first.sock.recv(1))
+    def test_an_automatic_ban_ends_a_request_in_progress(self):
+        with self.here.entered():
+            origin = self.enterContext(socket.create_server((HOST, ORIGIN)))
+        origin.settimeout(60)
+        limit = {"name": "all", "key": "address", "rate": "1/d", "ban-after": "2/h"}
+        self.start(self.site(backends=[backend("app", ORIGIN, timeout="1h")],
+                             routes=[{"name": "all", "backend": "app", "rate-limits": ["all"]}],
+                             **{"rate-limits": [limit]}))
+        waiting, refused = self.connect(), self.connect()
+        waiting.request("GET", "/")
+        self.enterContext(origin.accept()[0])
+        self.assertEqual([429, 429], [status_of(refused), status_of(refused)])
+        self.assertRaises(ConnectionError, waiting.getresponse)
 
     def test_a_slow_reload_ends(self):
         config = self.site()
