@@ -160,7 +160,7 @@ class Events(IdleTest):
     def test_a_slow_reload_ends(self):
         config = self.site()
         plane = self.start(config)
-        networks = "".join(f"2001:db8:{n >> 16:x}:{n & 65535:x}::/64\n" for n in range(0, 600000, 2))
+        networks = "".join(f"2001:db8:{n >> 15:x}:{n & 32767:x}::/80\n" for n in range(300000))
         plane.write({**config, "bans": {"block-lists": [self.file("list", networks.encode())]}})
         plane.process.signal(signal.SIGHUP)
         plane.process.wait_for_words("block lists reloaded", 30)
