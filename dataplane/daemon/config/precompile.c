@@ -4,6 +4,7 @@
 #include "base/config/origins.h"
 #include "base/os/scheduling.h"
 #include "base/os/shortage.h"
+#include "base/os/wakeup.h"
 #include "dataplane/daemon/config/diagnosis.h"
 #include "dataplane/stream/worker/expiry.h"
 #include "dataplane/stream/worker/services.h"
@@ -33,6 +34,7 @@ static void *run(void *argument)
     if (precompile->error)
         diagnosis_run(precompile->config, false, &precompile->causes);
     atomic_store_explicit(&precompile->done, true, memory_order_release);
+    main_wake();
     return NULL;
 }
 

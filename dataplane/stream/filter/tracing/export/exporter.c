@@ -11,6 +11,7 @@
 #include "base/os/clock.h"
 #include "base/os/scheduling.h"
 #include "base/os/shortage.h"
+#include "base/os/wakeup.h"
 #include "dataplane/stream/filter/tracing/export/collector_priv.h"
 
 #define QUEUE_MESSAGES 16384U                              // per worker: 4 MiB
@@ -34,6 +35,8 @@ struct trace_exporter {
     _Atomic uint64_t stop_ns;               // writer: the main thread; the end of the final flush
     _Atomic(struct trace_collector *) next; // writer: the main thread; the thread takes it
     pthread_t thread;
+    sem_t wake;
+    _Atomic bool must_wake; // set by the thread, cleared by the worker that wakes it
 
     // The thread's own:
     struct trace_collector *collector; // NULL until the first is taken
@@ -59,7 +62,11 @@ static uint32_t messages_of(const struct trace_record *record)
 
 bool trace_queue_put(struct trace_queue *queue, const struct trace_record *record)
 {
-    return mailbox_send_many(queue->mailbox, record, messages_of(record));
+    const bool fits = mailbox_send_many(queue->mailbox, record, messages_of(record));
+    struct trace_exporter *exporter = queue->exporter;
+    if (atomic_load(&exporter->must_wake) && atomic_exchange(&exporter->must_wake, false))
+        sem_post(&exporter->wake);
+    return fits;
 }
 
 bool trace_queue_admit_client(struct trace_queue *queue, uint32_t per_second, uint64_t now_ns)
@@ -178,6 +185,16 @@ static void flush(struct trace_exporter *self)
                     LOG_STRING("why", "the collector is unavailable or too slow"));
 }
 
+// A worker reads `must_wake` without a fence, so it can miss the flag. Its next span, or the limit
+// on the sleep, then ends the wait.
+static void await_spans(struct trace_exporter *self)
+{
+    atomic_store(&self->must_wake, true);
+    fill_batch(self, clock_monotonic_ns());
+    if (self->batch_spans == 0)
+        wakeup_await(&self->wake, UINT64_MAX);
+}
+
 static void *run(void *argument)
 {
     scheduling_become_background("weir-tracing");
@@ -190,8 +207,10 @@ static void *run(void *argument)
         bool full = self->batch_size >= BATCH_SIZE && !self->backoff_ns;
         if (self->batch_spans > 0 && (full || now_ns >= self->send_ns))
             send_batch(self);
-        else
+        else if (self->batch_spans > 0)
             nanosleep(&pause, NULL);
+        else
+            await_spans(self);
     }
     flush(self);
     return NULL;
@@ -202,6 +221,7 @@ static void free_exporter(struct trace_exporter *self)
     for (uint32_t i = 0; i < self->queue_count; i++)
         mailbox_destroy(self->queues[i].mailbox);
     trace_collector_destroy(self->collector);
+    sem_destroy(&self->wake);
     free(self);
 }
 
@@ -211,6 +231,7 @@ enum error trace_exporter_create(uint32_t workers, struct tracing_counts *counts
     struct trace_exporter *self = calloc(1, sizeof(*self) + workers * sizeof(self->queues[0]));
     if (!self)
         return ERROR_NO_MEMORY;
+    CHECK(sem_init(&self->wake, 0, 0) == 0);
     self->counts = counts;
     random_os_bytes(&self->random, sizeof(self->random));
     enum error error = ERROR_NONE;
@@ -234,6 +255,7 @@ void trace_exporter_destroy(struct trace_exporter *exporter)
     if (!exporter)
         return;
     atomic_store(&exporter->stop_ns, clock_monotonic_ns() + SHUTDOWN_NS);
+    sem_post(&exporter->wake);
     pthread_join(exporter->thread, NULL);
     free_exporter(exporter);
 }
@@ -242,6 +264,7 @@ void trace_exporter_direct(struct trace_exporter *exporter, struct trace_collect
 {
     CHECK(collector);
     trace_collector_destroy(atomic_exchange(&exporter->next, collector));
+    sem_post(&exporter->wake);
 }
 
 struct trace_queue *trace_exporter_queue(struct trace_exporter *exporter, uint32_t worker)
