@@ -1,19 +1,26 @@
 """Who is measured, and what a process took of the machine."""
 
 import contextlib
+import ctypes
 import dataclasses
 import glob
 import os
+import re
+import signal
 import socket
 import subprocess
 import time
 import urllib.request
+from collections.abc import Callable
+from pathlib import Path
 
+import peers
 from children import Child
-from lab import LabError, find_program
+from lab import LabError, die_with_parent, find_program
 from proxying import credentials, shop
 from proxying.loads import GROUP, GRPC_MESSAGE, GRPC_PATH, SMALL, SUITE
 
+DATAPLANE = "dataplane/daemon/weir-dataplane"
 ORIGIN_PORT = 18000
 HTTP2_ORIGIN_PORT = 18001
 # In the order of their ports. `both` has HTTP/2 on both sides.
@@ -21,7 +28,10 @@ SERVICES = ("http", "https", "tcp", "limited", "rsa", "both", "grpc", "cached", 
 ENCRYPTED = ("https", "rsa", "both", "cached", "h3", "h3-cached", "shop", "shop-2")
 SCRIPT = f"<?php echo str_repeat('x', {SMALL});".encode()
 START_SECONDS = 20
-MODULES = "/etc/nginx/modules-enabled"  # where Debian's nginx finds its stream module
+MODULES = "/etc/nginx/modules-enabled"  # where the installed nginx finds ModSecurity
+TWIN_PORT_STEP = 1000
+PERF_SECONDS = 0.3  # until perf counts
+CLONE_NEWNET = 0x40000000
 
 
 @dataclasses.dataclass
@@ -59,13 +69,15 @@ def contestants(build, folder):
         Contestant("weir traced", [os.path.join(build, "dataplane/daemon/weir-dataplane"),
                                    "--config", os.path.join(folder, "weir-traced.yaml")],
                    {"http": 18050}),
-        Contestant("nginx", [find_program("nginx"), "-c", os.path.join(folder, "nginx.conf")],
+        Contestant("nginx", [peers.require("nginx", "stream"), "-c",
+                             os.path.join(folder, "nginx.conf")],
                    services(18020) | dict.fromkeys(("basic", "bcrypt", "forward"), 18071)),
-        Contestant("nginx", [find_program("nginx"), "-c", os.path.join(folder, "site-nginx.conf")],
+        Contestant("nginx", [peers.find("nginx"), "-c", os.path.join(folder, "site-nginx.conf")],
                    {"site": 18081}, "-site"),
+        # The fetched builds lack ModSecurity.
         Contestant("nginx", [find_program("nginx"), "-c", os.path.join(folder, "waf-nginx.conf")],
                    {"waf": 18091}, "-waf"),
-        Contestant("haproxy", [find_program("haproxy"), "-db", "-f",
+        Contestant("haproxy", [peers.find("haproxy"), "-db", "-f",
                                os.path.join(folder, "haproxy.cfg")],
                    services(18030) | {"jwt": 18072}),
         Contestant("copy loop", [os.path.join(build, "bench/macro/copy-loop"), "18040",
@@ -73,22 +85,22 @@ def contestants(build, folder):
     ]
 
 
-def http3_contestants(build: str, folder: str, peers: dict[str, list[str]]) -> list[Contestant]:
-    """`peers` is a result of http3_peers.commands(). The first port only shows readiness."""
-    commands = {"weir": [os.path.join(build, "dataplane/daemon/weir-dataplane")]} | peers
+def http3_contestants(build: str, folder: str) -> list[Contestant]:
+    """Leaves out a peer that has no build with HTTP/3. The first port only shows readiness."""
+    programs = {name: peers.find(name, feature) for name, feature in peers.HTTP3.items()}
+    programs["weir"] = os.path.join(build, DATAPLANE)
     arguments = {"weir": ["--config", os.path.join(folder, "http3-weir.yaml")],
                  "nginx": ["-c", os.path.join(folder, "http3-nginx.conf")],
                  "haproxy": ["-db", "-f", os.path.join(folder, "http3-haproxy.cfg")]}
-    return [Contestant(name, commands[name] + arguments[name],
+    return [Contestant(name, [programs[name], *arguments[name]],
                        {"ready": port, "h3": port + 1, "h3-cached": port + 2}, "-http3")
-            for name, port in zip(arguments, (18100, 18110, 18120)) if name in commands]
+            for name, port in zip(arguments, (18100, 18110, 18120)) if programs[name]]
 
 
-def shop_contestants(build: str, folder: str, peers: dict[str, list[str]]) -> list[Contestant]:
-    """Prefers the programs of `peers`, which are at least those of Debian 13."""
-    commands = {"weir": [os.path.join(build, "dataplane/daemon/weir-dataplane"), "--config"],
-                "nginx": [*peers.get("nginx", [find_program("nginx")]), "-c"],
-                "haproxy": [*peers.get("haproxy", [find_program("haproxy")]), "-db", "-f"]}
+def shop_contestants(build: str, folder: str) -> list[Contestant]:
+    commands = {"weir": [os.path.join(build, DATAPLANE), "--config"],
+                "nginx": [peers.find("nginx"), "-c"],
+                "haproxy": [peers.find("haproxy"), "-db", "-f"]}
     found = []
     for name, command in commands.items():
         for workers, services in ((1, ("logged", "shop")), (2, ("ready", "shop-2"))):
@@ -104,12 +116,35 @@ def crowd_contestants(build, folder):
     commands = {
         "weir": [os.path.join(build, "dataplane/daemon/weir-dataplane"), "--config",
                  os.path.join(folder, "crowd-weir.yaml")],
-        "nginx": [find_program("nginx"), "-c", os.path.join(folder, "crowd-nginx.conf")],
-        "haproxy": [find_program("haproxy"), "-db", "-f",
+        "nginx": [peers.find("nginx"), "-c", os.path.join(folder, "crowd-nginx.conf")],
+        "haproxy": [peers.find("haproxy"), "-db", "-f",
                     os.path.join(folder, "crowd-haproxy.cfg")],
     }
     return [Contestant(name, command, {"http": 18060 + 2 * i, "https": 18061 + 2 * i})
             for i, (name, command) in enumerate(commands.items())]
+
+
+def other_names(builds: list[str]) -> dict[str, str]:
+    """Names the builds of the option --other."""
+    return {f"other{number if number > 1 else ''}": build for number, build in enumerate(builds, 1)}
+
+
+def twins(weir: Contestant, builds: dict[str, str]) -> list[Contestant]:
+    """Returns a Weir for each {name: build}. Writes its configuration, which is that of `weir` with
+    other listening ports, another control socket and another access log."""
+    path, found = Path(weir.command[-1]), []
+    for number, (name, build) in enumerate(builds.items(), 1):
+        step = number * TWIN_PORT_STEP
+        head, listeners = path.read_text("utf-8").split("\nlisteners:")
+        head = re.sub(r"((?:socket|access-log: \{path): \S*/)", rf"\g<1>{name}-", head)
+        listeners = re.sub(r'(?<=address: "127\.0\.0\.1:)\d+',
+                           lambda port: str(int(port[0]) + step), listeners)
+        copy = path.with_name(f"{name}-{path.name}")
+        copy.write_text(f"{head}\nlisteners:{listeners}", "utf-8")
+        found.append(dataclasses.replace(
+            weir, name=name, command=[os.path.join(build, DATAPLANE), "--config", str(copy)],
+            ports={service: port + step for service, port in weir.ports.items()}))
+    return found
 
 
 def make_certificate(folder, name, *key):
@@ -123,6 +158,7 @@ def make_certificate(folder, name, *key):
 def fill_folder(folder, core):
     """The configurations as they are in the repository, but for where they stand."""
     here = os.path.dirname(os.path.abspath(__file__))
+    stream_module = str(peers.nginx_module(peers.require("nginx", "stream"), "stream"))
     for name in ("weir.yaml", "weir-traced.yaml", "nginx.conf", "haproxy.cfg", "origin.conf",
                  "weir-auth.yaml", "crowd-weir.yaml", "crowd-nginx.conf", "crowd-haproxy.cfg",
                  "site-weir.yaml", "site-nginx.conf", "php-fpm.conf", "waf-weir.yaml",
@@ -130,7 +166,8 @@ def fill_folder(folder, core):
         with open(os.path.join(here, name), encoding="utf-8") as file:
             text = file.read()
         for word, value in (("MODULES", MODULES), ("CORE", str(core)), ("GROUP", GROUP),
-                            ("SUITE", SUITE), ("PADDING", "x" * (1024 - 32)), ("FOLDER", folder)):
+                            ("SUITE", SUITE), ("PADDING", "x" * (1024 - 32)), ("FOLDER", folder),
+                            ("STREAM_MODULE", stream_module)):
             text = text.replace(word, value)
         with open(os.path.join(folder, name), "w", encoding="utf-8") as file:
             file.write(text)
@@ -158,6 +195,17 @@ def start(name, command, core, folder, port, is_ready=None):
         child.stop()
         raise
     return child
+
+
+def isolate_network() -> None:
+    """Gives the run a loopback device of its own if it may, so that its ports are free."""
+    if find_program("ip") and ctypes.CDLL(None).unshare(CLONE_NEWNET) == 0:
+        subprocess.run([find_program("ip"), "link", "set", "lo", "up"], check=True)
+
+
+def start_origin(core: int, folder: str) -> Child:
+    command = [find_program("nginx"), "-c", os.path.join(folder, "origin.conf")]
+    return start("origin", command, core, folder, ORIGIN_PORT)
 
 
 def start_http2_origin(core, folder):
@@ -214,6 +262,19 @@ def processor_ns(pid):
             # The clock of clock_getcpuclockid(3), which includes the threads that have ended.
             total += time.clock_gettime_ns(~int(process) << 3 | 2)
     return total
+
+
+def count_calls(pid: int, generate: Callable[[], int]) -> float | None:
+    """Returns the system calls per request, or None if perf cannot count them here. `generate`
+    runs the load, and returns the number of requests."""
+    perf = subprocess.Popen(["perf", "stat", "-x,", "-e", "raw_syscalls:sys_enter", "-p",
+                             ",".join(map(str, processes(pid)))],
+                            stderr=subprocess.PIPE, text=True, preexec_fn=die_with_parent)
+    time.sleep(PERF_SECONDS)
+    requests = generate()
+    perf.send_signal(signal.SIGINT)
+    counted = re.search(r"^(\d+),,raw_syscalls", perf.communicate()[1], re.MULTILINE)
+    return int(counted[1]) / requests if counted else None
 
 
 def user_share(before, after):

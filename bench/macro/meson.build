@@ -9,9 +9,9 @@ macro_programs += executable('copy-loop', 'copy_loop.c',
 macro_programs += executable('tls-handshakes', 'tls_handshakes.c',
   include_directories: root, dependencies: [base_dep, openssl_dep])
 
-# Its generator of requests at a fixed rate.
+# The generator of bench/macro/fixed-rate.
 macro_programs += executable('open-loop', 'open_loop.c',
-  include_directories: root, dependencies: [base_dep])
+  include_directories: root, dependencies: [base_dep, openssl_dep, nghttp2_dep])
 
 # Producers in the log's own process, and clients of brokers, for bench/macro/log.
 macro_programs += executable('log-load', ['log_load.c', 'log_batch.c', 'timed_device.c'],

@@ -16,7 +16,6 @@ from proxying.loads import GROUP, GRPC_PATH, LOADS, SUITE, Load
 
 MACRO = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 HANDSHAKES = "bench/macro/tls-handshakes"
-OPEN_LOOP = "bench/macro/open-loop"
 HTTP3_LOAD = "bench/macro/http3/http3-load"
 
 
@@ -173,12 +172,6 @@ def hold(run: Run) -> Figures:
                                errors=figures.errors + beside.errors)
 
 
-def open_loop(run: Run) -> Figures:
-    return Figures(**json.loads(execute(run, [
-        os.path.join(run.build, OPEN_LOOP), *map(str, (run.port, run.seconds, run.load.rate,
-                                                       run.load.size))])))
-
-
 def http3_command(build: str, port: int, load: Load, mode: str) -> list[str]:
     return [os.path.join(build, HTTP3_LOAD), mode, f"--port={port}", f"--path={load.path}",
             f"--connections={load.connections}", f"--streams={load.streams}", f"--size={load.size}"]
@@ -191,7 +184,6 @@ def http3(run: Run, mode: str) -> Figures:
 
 GENERATORS: dict[str, Callable[[Run], Figures]] = {
     "wrk": wrk,
-    "open": open_loop,
     "http1": lambda run: h2load(run, "http/1.1", "--h1"),
     "http2": lambda run: h2load(run, "h2"),
     "browser": browser,

@@ -23,7 +23,6 @@ class Load:
     streams: int = 1  # in flight on each connection
     size: int = SMALL  # of a response body
     header: str | None = None  # TOKEN stands for the run's JWT
-    rate: int = 0  # requests per second of an open loop
 
 
 LOADS = {
@@ -37,9 +36,6 @@ LOADS = {
                    "browser", "shop-2", "/part49/data.json", 16, 4, 1990),
     "shop-gzip": Load("30 KB of HTML from that site, in gzip at the default level", "browser",
                       "shop", "/part49/page.html", 16, 4, 10000, "accept-encoding: gzip"),
-    "rate-2000": Load("small, with an access log, at 2000 requests per second", "open", "logged",
-                      rate=2000),
-    "rate-5000": Load("the same at 5000 requests per second", "open", "logged", rate=5000),
     "connect": Load("small, one connection per request", "wrk", "http",
                     header="Connection: close"),
     "fixed": Load("local response, no origin", "wrk", "http", "/fixed"),
@@ -107,7 +103,7 @@ IDLE = {
 }
 
 SETS = {
-    "shop": ["shop-json", "shop-2", "shop-gzip", "rate-2000", "rate-5000"],
+    "shop": ["shop-json", "shop-2", "shop-gzip"],
     "auth": ["small", "basic", "jwt", "unchecked", "forward", "quiet", "guesses"],
     "waf": ["small", "waf-off", "waf-get", "waf-json", "waf-long", "waf-text", "waf-many",
             "waf-hold"],

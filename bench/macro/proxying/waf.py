@@ -86,10 +86,10 @@ def write_files(folder: str) -> None:
         file.write("SecRuleRemoveById 200007\n")  # refuses 1,000 parameters
 
 
-def is_compiling(build: str, folder: str) -> bool:
+def is_compiling(build: str, socket: str) -> bool:
     """Returns true while Weir inspects requests without Hyperscan, and spends CPU time on it."""
-    reply = subprocess.check_output([f"{build}/controlplane/cli/weirctl", "--socket",
-                                     f"{folder}/waf-weir.sock", "--json", "show", "waf"])
+    reply = subprocess.check_output([f"{build}/controlplane/cli/weirctl", "--socket", socket,
+                                     "--json", "show", "waf"])
     return bool(json.loads(reply).get("compiling"))
 
 

@@ -1,5 +1,6 @@
 """The programs of bench/macro measure what they say, and figures are worked out right."""
 
+import http.server
 import json
 import os
 import pathlib
@@ -8,25 +9,37 @@ import runpy
 import subprocess
 import sys
 import tempfile
+import threading
+import time
 import unittest
 import unittest.mock
 
 import harness
-from lab import PROGRAMS
+from lab import PROGRAMS, find_program
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(PROGRAMS)))
 BENCH = os.path.join(ROOT, "bench", "macro")
+DATAPLANE = "dataplane/daemon/weir-dataplane"
 sys.path[:0] = [BENCH, os.path.join(ROOT, "bench", "endtoend")]
 
 import table  # noqa: E402
 from caching import seeking  # noqa: E402
 
 
-def run_bench(name, *options):
-    """Without CAP_SYS_NICE a benchmark keeps its priority, and does not starve other tests."""
+def run_bench(name, *options, fetched=os.devnull):
+    """Without CAP_SYS_NICE a benchmark keeps its priority, and does not starve other tests. The
+    peers are the installed ones, unless `fetched` has others."""
     command = ["setpriv", "--bounding-set=-sys_nice", os.path.join(BENCH, name), harness.BUILD]
     return subprocess.run([*command, *options], capture_output=True, text=True, timeout=250,
-                          check=False)
+                          env=os.environ | {"WEIR_PEERS": fetched}, check=False)
+
+
+def spy(path, program):
+    """Writes a script that runs the program. Returns the file in which it lists its arguments."""
+    path.parent.mkdir(parents=True)
+    path.write_text(f'#!/bin/sh\necho "$@" >>"$0.log"\nexec {os.path.abspath(program)} "$@"\n')
+    path.chmod(0o755)
+    return path.with_suffix(".log")
 
 
 def run(contestant, number, us, user=0.5):
@@ -78,7 +91,7 @@ class Http(unittest.TestCase):
         self.assertTrue(all(run["us/request"] > 0 for run in runs if "us/request" in run))
 
     def test_http3_is_measured(self):
-        """Without the peers, which Debian 12 would have to fetch."""
+        """Without the peers, which Debian 12 builds without HTTP/3."""
         if len(os.sched_getaffinity(0)) < 2:
             self.skipTest("one processor")
         done = run_bench("http", "--rounds", "1", "--idle", "50", "--no-calls", "--contestants",
@@ -88,13 +101,12 @@ class Http(unittest.TestCase):
         self.assertEqual(2, len(re.findall(r"weir negotiated X25519, .*, h3", done.stdout)))
 
     def test_the_shop_is_measured(self):
-        """Without the peers, which Debian 12 would fetch in newer versions."""
         if len(os.sched_getaffinity(0)) < 2:
             self.skipTest("one processor")
         done = run_bench("http", "--rounds", "1", "--no-calls", "--contestants", "weir",
-                         "--loads", "shop-2,shop-gzip,rate-2000")
+                         "--loads", "shop-2,shop-gzip")
         self.assertEqual(0, done.returncode, done.stderr)
-        self.assertEqual(3, len(re.findall(r"(?m)^weir +\d", done.stdout)), done.stdout)
+        self.assertEqual(2, len(re.findall(r"(?m)^weir +\d", done.stdout)), done.stdout)
         self.assertRegex(done.stdout, r"weir negotiated .*, h2, bodies of \d+ KB")
 
     def test_system_calls_are_counted(self):
@@ -115,10 +127,80 @@ class Http(unittest.TestCase):
         self.assertGreater(peak, first)
         self.assertGreater(cpu, 0)
 
+    def test_another_build_is_measured(self):
+        if len(os.sched_getaffinity(0)) < 2:
+            self.skipTest("one processor")
+        with tempfile.TemporaryDirectory() as other:
+            started = spy(pathlib.Path(other, DATAPLANE), os.path.join(harness.BUILD, DATAPLANE))
+            done = run_bench("http", "--rounds", "1", "--no-calls", "--contestants", "weir",
+                             "--loads", "small", "--other", other)
+            self.assertEqual(0, done.returncode, done.stderr)
+            self.assertIn("other-weir.yaml", started.read_text())
+        # A process that got no requests would show no CPU time.
+        self.assertRegex(done.stdout, r"(?m)^weir +[1-9].*\nother +[1-9]")
+
     def test_an_unknown_load_is_named(self):
         done = run_bench("http", "--loads", "small,huge")
         self.assertEqual(2, done.returncode)
         self.assertIn("huge is not one of small, 64k, 1m, ", done.stderr)
+
+
+class FixedRate(unittest.TestCase):
+    def test_all_contestants_are_measured_with_the_fetched_peers(self):
+        if len(os.sched_getaffinity(0)) < 2:
+            self.skipTest("one processor")
+        with tempfile.TemporaryDirectory() as folder:
+            started = spy(pathlib.Path(folder, "debian13/bin/haproxy"), find_program("haproxy"))
+            results = pathlib.Path(folder, "results.json")
+            done = run_bench("fixed-rate", "--rounds", "2", "--rows", "plain-2000", "site-2000",
+                             "--json", str(results), fetched=folder)
+            self.assertEqual(0, done.returncode, done.stderr)
+            self.assertIn("shop-haproxy.cfg", started.read_text())
+            slices = json.loads(results.read_text())["benchmarks"]
+        self.assertCountEqual([f"rate_{row}-2000/{name}" for row in ("plain", "site")
+                               for name in ("weir", "control", "nginx", "haproxy")] * 2,
+                              [each["name"] for each in slices])
+        for each in slices:
+            self.assertTrue(each["us/request"] > 1 and 1 < each["p50"] <= each["p99"], each)
+        self.assertRegex(done.stdout, r"(?m)^nginx( +[\d.]+ +(level )?[\d.]+ \[.*?\]){3}$")
+
+
+class OpenLoop(unittest.TestCase):
+    def generate(self, line, status=200, delay=0):
+        """The server handles one request at a time, and delays those of the slice."""
+        class Handler(http.server.BaseHTTPRequestHandler):
+            protocol_version = "HTTP/1.1"
+            is_first = True
+
+            def do_GET(self):
+                with lock:
+                    time.sleep(0 if self.is_first else delay)
+                    self.wfile.write(b"HTTP/1.1 %d X\r\nContent-Length: 2\r\n\r\nok" %
+                                     (200 if self.is_first else status))
+                self.is_first = False
+
+        lock = threading.Lock()
+        with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+            threading.Thread(target=server.serve_forever, args=[0.01]).start()
+            try:
+                return subprocess.run([f"{harness.BUILD}/bench/macro/open-loop",
+                                       str(server.server_port), "/", "2"], input=line, text=True,
+                                      capture_output=True, timeout=60, check=False)
+            finally:
+                server.shutdown()
+
+    def test_latency_includes_the_wait_for_a_connection(self):
+        """All 600 requests are due at once, and there are only 256 connections."""
+        done = self.generate("1000000 600 0\n", delay=0.001)
+        self.assertEqual(0, done.returncode, done.stderr)
+        p50_ms, p99_ms = (int(word) / 1e6 for word in done.stdout.split()[1:])
+        self.assertGreater(p50_ms, 299)
+        self.assertGreater(p99_ms, 593)
+
+    def test_an_error_status_ends_it(self):
+        done = self.generate("1000 1 0\n", status=503)
+        self.assertEqual((1, "ready\n"), (done.returncode, done.stdout))
+        self.assertIn("not 200", done.stderr)
 
 
 class Cache(unittest.TestCase):
