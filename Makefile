@@ -81,12 +81,14 @@ docs:
 
 bench:
 	@tools/install-packages bench
+	-@bench/fetch-peers
 	@$(SET_UP_BENCH)
 	@ninja -C build-bench
 	@bench/run build-bench
 
 headline:
 	@tools/install-packages bench kafka-test
+	-@bench/fetch-peers
 	@$(SET_UP_BENCH)
 	@ninja -C build-bench
 	@test -e build-portable/build.ninja || meson setup --buildtype=release -Db_ndebug=true \

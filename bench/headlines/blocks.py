@@ -4,7 +4,8 @@ import re
 from statistics import median
 from typing import Any, TypedDict
 
-from sections import SECTIONS, SIZING_CORES, SIZING_LOADS, WEIR, Row, Section
+import paired  # type: ignore[import]
+from sections import CONTROL, SECTIONS, SIZING_CORES, SIZING_LOADS, WEIR, Row, Section
 
 Rounds = dict[str, list[float]]  # "NAME FIGURE": one value per round
 NOT_MEASURED = "not measured"
@@ -54,6 +55,16 @@ def ratio(row: Row, column: str, rounds: Rounds) -> float:
     return round(median(a / b if row.higher_is_better else b / a for a, b in zip(first, other)), 2)
 
 
+def interval(row: Row, column: str, rounds: Rounds) -> Any:
+    """Returns the paired.Ratio of a column, in a row that has a control."""
+    return paired.ratio(*(rounds[f"{row.names[each]} {row.figure}"] for each in (column, WEIR)))
+
+
+def is_level(row: Row, column: str, rounds: Rounds) -> bool:
+    return CONTROL in row.names and column != CONTROL and paired.is_level(
+        interval(row, column, rounds), interval(row, CONTROL, rounds))
+
+
 def is_measured(row: Row, rounds: Rounds) -> bool:
     return all(f"{name} {figure}" in rounds
                for name in row.names.values() for figure in figures_of(row))
@@ -68,7 +79,13 @@ def cell(row: Row, column: str, rounds: Rounds) -> str:
     text = f"{value:,.{(value < 100) + (value < 10)}f}"
     if row.instructions:
         return f"{text} / {median(rounds[f'{row.names[column]} {row.instructions}']):,.0f}"
-    return text if column == [*row.names][0] else f"{text} ({ratio(row, column, rounds):.2f})"
+    if column == [*row.names][0]:
+        return text
+    if is_level(row, column, rounds):
+        return f"{text} (level)"
+    if CONTROL in row.names:
+        return f"{text} ({interval(row, column, rounds)})"
+    return f"{text} ({ratio(row, column, rounds):.2f})"
 
 
 def with_unit(label: str, row: Row) -> str:
@@ -87,12 +104,16 @@ def section_table(heading: str, rows: list[Row], rounds: Rounds) -> str:
                   for row in rows])
 
 
+def peer_is_better(row: Row, column: str, rounds: Rounds) -> bool:
+    return (column not in (row.does_less, CONTROL) and ratio(row, column, rounds) < 1
+            and not is_level(row, column, rounds))
+
+
 def peer_wins(rows: list[Row], rounds: Rounds) -> str:
     compared = [row for row in rows if WEIR in row.names]
     measured = [row for row in compared if is_measured(row, rounds)]
     lines = [f"- {row.label}: {', '.join(peers)}" for row in measured
-             if (peers := [column for column in row.names
-                           if column != row.does_less and ratio(row, column, rounds) < 1])]
+             if (peers := [column for column in row.names if peer_is_better(row, column, rounds)])]
     if len(measured) < len(compared):
         lines.append(f"- Rows that are {NOT_MEASURED}: {len(compared) - len(measured)}")
     return "\n".join(lines) or "- None"

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 
 MIB = 1 << 20
 WEIR = "Weir"
+CONTROL = "Second Weir"  # the column that shows what chance alone does to a ratio
 
 
 @dataclass(frozen=True)
@@ -40,6 +41,18 @@ def beside(name: str, *peers: str) -> dict[str, str]:
 
 def cpu(label: str, load: str, *peers: str, headline: str = "") -> Row:
     return Row(label, "µs of CPU", "us/request", beside(f"http_{load}", *peers), headline=headline)
+
+
+def beside_copy_loop(label: str, load: str) -> Row:
+    return Row(label, "", "us/request",
+               beside(f"http_{load}", *PROXIES) | {"Copy loop": f"http_{load}/copy-loop"},
+               does_less="Copy loop")
+
+
+def fixed_rates(figure: str, about: str) -> list[Row]:
+    return [Row(f"{label} at {rate:,}/s, {about}", "", figure,
+                beside(f"rate_{row}-{rate}", *PROXIES) | {CONTROL: f"rate_{row}-{rate}/control"})
+            for row, label in (("plain", "HTTP/1.1"), ("site", "Site")) for rate in (2000, 5000)]
 
 
 def site(label: str, mix: str) -> Row:
@@ -82,7 +95,7 @@ VPP_MODES = {"GRE": ["gre", "gre4"], "DSR": ["direct", "l3dsr"],
              "Static NAT": ["static_nat_udp", "nat4"], "NAT": ["nat_udp", "nat4", "dnat"],
              "FullNAT": ["fullnat_udp", "nat4", "snat"]}
 PROXIES, CACHES = ("nginx", "HAProxy"), ("nginx", "Varnish")
-HTTP = "macro/http {build} --json={json} --no-calls --contestants=weir,nginx,haproxy"
+HTTP = "macro/http {build} --json={json} --no-calls --contestants=weir,nginx,haproxy,copy-loop"
 CACHE = "macro/cache {build} --json={json} --rounds={rounds}"
 LARGE = {"file-16m": "File of 16 MiB", "file-16m-tls": "File of 16 MiB, TLS",
          "file-16m-h2": "File of 16 MiB, HTTP/2 with TLS", "hit-1m-tls": "Hit of 1 MiB, TLS",
@@ -144,8 +157,8 @@ SECTIONS = {
     ], {"Site, cycles per packet": SITES, "Cycles / instructions per packet": MODES,
         "Cycles / instructions per connection": CONNECTIONS, "With a driver": [MEMIF]}),
     "stream": Section(["nginx", "haproxy", "libmodsecurity3", "modsecurity-crs"], [
-        Step(HTTP + " --rounds={rounds} --loads=shop-json,shop-gzip,rate-5000,file-1m,fastcgi,tcp,"
-             "small,handshake", 7),
+        Step(HTTP + " --rounds={rounds} --loads=shop-json,shop-gzip,file-1m,fastcgi,tcp,small,"
+             "handshake", 7),
         Step(HTTP + " --rounds=1 --loads=waf-get,uploads --rest=0"),
         Step(HTTP + " --loads=waiting --rest=15"),
     ], {"Load": [
@@ -154,9 +167,6 @@ SECTIONS = {
         cpu("Site, 30 KB in gzip", "shop-gzip", *PROXIES),
         Row("Size of that gzip response", "KB", "body_bytes", beside("http_shop-gzip", *PROXIES),
             1000),
-        Row("p99 at 5,000 requests/s", "µs", "p99", beside("http_rate-5000", *PROXIES)),
-        cpu("Small response", "small", *PROXIES),
-        cpu("TCP proxying", "tcp", *PROXIES),
         cpu("Full ECDSA handshake", "handshake", *PROXIES, headline="Full TLS handshake"),
         cpu("File of 1 MiB", "file-1m", "nginx"),
         cpu("FastCGI", "fastcgi", "nginx"),
@@ -171,6 +181,14 @@ SECTIONS = {
         Row("Memory 15 s after those requests", "MiB", "later_bytes",
             beside("http_waiting", *PROXIES), MIB),
         Row("1,000 TLS uploads, peak", "MiB", "peak_bytes", beside("http_uploads", *PROXIES), MIB),
+    ], "Beside the kernel's limit, µs of CPU": [
+        beside_copy_loop("Small response", "small"),
+        beside_copy_loop("TCP proxying", "tcp"),
+    ]}),
+    "rates": Section(["nginx", "haproxy"], [
+        Step("macro/fixed-rate {build} --json={json} --rounds={rounds}", 48),
+    ], {"Per request, µs": [
+        *fixed_rates("us/request", "CPU"), *fixed_rates("p50", "p50"), *fixed_rates("p99", "p99"),
     ]}),
     "cache": Section(["nginx", "varnishd", "fio"], [
         Step(CACHE + " --loads hit-1k hit-1m esi", 5),

@@ -9,9 +9,10 @@ import unittest
 from pathlib import Path
 
 ROOT = Path(sys.argv.pop(1)).resolve()
-sys.path.insert(0, str(ROOT / "bench" / "headlines"))
+sys.path[:0] = [str(ROOT / "bench" / name) for name in ("headlines", "macro")]
 
 import blocks  # noqa: E402
+import paired  # noqa: E402
 from sections import SECTIONS  # noqa: E402
 
 PAGE = "docs/reference/performance.md"
@@ -40,6 +41,20 @@ def render(recorded, **others):
     rounds = blocks.collect(SECTIONS["controlplane"], entries(recorded))
     return blocks.blocks({"controlplane": {"setup": {"Weir": "a", "Kernel": "k"}, "rounds": rounds},
                           **others})
+
+
+class Paired(unittest.TestCase):
+    def test_the_interval_is_that_of_the_sign_test(self):
+        for count, low, high in (1, 1, 1), (5, 1, 5), (8, 1, 8), (9, 2, 8), (100, 40, 61):
+            base = [2 ** (number % 3) for number in range(count)]
+            values = [each * (count - number) for number, each in enumerate(base)]
+            self.assertEqual(((count + 1) / 2, low, high), paired.ratio(values, base))
+
+    def test_the_spread_of_the_control_counts_on_both_sides_of_1(self):
+        for control in paired.Ratio(1.1, 1.05, 1.25), paired.Ratio(0.9, 0.8, 0.95):
+            self.assertEqual([False, True, True, True, False],
+                             [paired.is_level(paired.Ratio(each, each, each), control)
+                              for each in (0.79, 0.81, 1, 1.24, 1.26)])
 
 
 class Blocks(unittest.TestCase):
@@ -72,6 +87,15 @@ class Blocks(unittest.TestCase):
         self.assertEqual(["- Write p99, one client: etcd"], wins(RECORDED))
         self.assertEqual(["- Writes, 64 clients: etcd", "- Write p99, one client: etcd"],
                          wins(RECORDED | {("64-clients", "rate"): ([1, 1, 1], [2, 2, 2])}))
+
+    def test_a_level_row_is_no_win_of_a_peer(self):
+        row = blocks.rows_of(SECTIONS["rates"])[0]
+        recorded = [100] * 3, [95, 95, 95], [70, 80, 85], [90, 98, 101]
+        rounds = {f"{name} {row.figure}": each for name, each in zip(row.names.values(), recorded)}
+        self.assertEqual(["100", "95.0 (level)", "80.0 (0.80 [0.70, 0.85])",
+                          "98.0 (0.98 [0.90, 1.01])"],
+                         [blocks.cell(row, column, rounds) for column in row.names])
+        self.assertEqual("- HTTP/1.1 at 2,000/s, CPU: HAProxy", blocks.peer_wins([row], rounds))
 
     def test_vpp_leads_the_readme_and_its_wins_are_listed(self):
         names = {name: row.figure for row in blocks.rows_of(SECTIONS["vpp"])
