@@ -10,6 +10,7 @@ import subprocess
 from collections.abc import Iterator
 
 import contestants  # type: ignore[import]
+import peers  # type: ignore[import]
 import seeking
 from children import prepare  # type: ignore[import]
 from lab import LabError, find_program  # type: ignore[import]
@@ -31,7 +32,7 @@ def started(plan: Plan, name: str, has_disk: bool) -> Iterator[Server]:
                    rig.configure("large-weir.yaml", CORE=rig.core, MEBIBYTES=plan.mebibytes,
                                  DISK=tier * has_disk)]
     else:
-        command = [find_program("nginx"), "-c", rig.configure("large-nginx.conf")]
+        command = [peers.require("nginx"), "-c", rig.configure("large-nginx.conf")]
     child = contestants.start(name, command, rig.core, str(rig.folder), PORTS[name])
     try:
         yield Server(name, child.popen.pid, PORTS[name])

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import contestants  # type: ignore[import]
+import peers  # type: ignore[import]
 from children import prepare  # type: ignore[import]
 from lab import LabError, find_program  # type: ignore[import]
 
@@ -59,11 +60,12 @@ class Rig:
                     self.configure("weir.yaml", CORE=self.core, MEBIBYTES=mebibytes, DISK=tier,
                                    BODY="x" * FIXED_BODY_SIZE)]
         if name == "nginx":
-            return [find_program("nginx"), "-c",
-                    self.configure("nginx.conf", MEBIBYTES=mebibytes,
+            # Only the load with a disk needs the slice module, which the newest build lacks.
+            return [peers.require("nginx", "http_slice" if disk else ""), "-c",
+                    self.configure("nginx.conf", MEBIBYTES=mebibytes, IF_SLICES="" if disk else "#",
                                    KEYS=objects * NGINX_KEY_SIZE)]
         # One thread pool for one core, and no log of headers.
-        return [find_program("varnishd"), "-F", "-j", "none", "-n", str(self.folder / "varnish"),
+        return [peers.require("varnishd"), "-F", "-j", "none", "-n", str(self.folder / "varnish"),
                 "-a", f"127.0.0.1:{PORTS[name]}", "-b", f"127.0.0.1:{ORIGIN_PORT}", "-T", "none",
                 "-s", f"file,{path},{disk}" if disk else f"malloc,{mebibytes}m",
                 "-p", "thread_pools=1", "-p", "thread_pool_min=200", "-p", "timeout_idle=60",
