@@ -9,6 +9,8 @@ from sections import CONTROL, SECTIONS, SIZING_CORES, SIZING_LOADS, WEIR, Row, S
 
 Rounds = dict[str, list[float]]  # "NAME FIGURE": one value per round
 NOT_MEASURED = "not measured"
+# The facts of a setup that the page lists once. The machine and the peers follow each section.
+LISTED_FACTS = ("Kernel", "Compiler", "Weir", "Date", "Rounds", "File system")
 
 
 class Result(TypedDict):
@@ -65,15 +67,16 @@ def is_level(row: Row, column: str, rounds: Rounds) -> bool:
         interval(row, column, rounds), interval(row, CONTROL, rounds))
 
 
-def is_measured(row: Row, rounds: Rounds) -> bool:
-    return all(f"{name} {figure}" in rounds
-               for name in row.names.values() for figure in figures_of(row))
+def is_measured(row: Row, column: str, rounds: Rounds) -> bool:
+    """A column that was added to a row leaves the earlier figures in place."""
+    return all(f"{row.names[each]} {figure}" in rounds
+               for each in ([*row.names][0], column) for figure in figures_of(row))
 
 
 def cell(row: Row, column: str, rounds: Rounds) -> str:
     if column not in row.names:
         return "n/a"
-    if not is_measured(row, rounds):
+    if not is_measured(row, column, rounds):
         return NOT_MEASURED
     value = typical(row, rounds[f"{row.names[column]} {row.figure}"]) / row.divisor
     text = f"{value:,.{(value < 100) + (value < 10)}f}"
@@ -105,13 +108,13 @@ def section_table(heading: str, rows: list[Row], rounds: Rounds) -> str:
 
 
 def peer_is_better(row: Row, column: str, rounds: Rounds) -> bool:
-    return (column not in (row.does_less, CONTROL) and ratio(row, column, rounds) < 1
-            and not is_level(row, column, rounds))
+    return (column not in (row.does_less, CONTROL) and is_measured(row, column, rounds)
+            and ratio(row, column, rounds) < 1 and not is_level(row, column, rounds))
 
 
 def peer_wins(rows: list[Row], rounds: Rounds) -> str:
     compared = [row for row in rows if WEIR in row.names]
-    measured = [row for row in compared if is_measured(row, rounds)]
+    measured = [row for row in compared if is_measured(row, WEIR, rounds)]
     lines = [f"- {row.label}: {', '.join(peers)}" for row in measured
              if (peers := [column for column in row.names if peer_is_better(row, column, rounds)])]
     if len(measured) < len(compared):
@@ -124,11 +127,22 @@ def setup(results: dict[str, Result]) -> str:
     facts: dict[str, dict[str, list[str]]] = {}
     for name, result in results.items():
         for fact, value in result["setup"].items():
-            facts.setdefault(fact, {}).setdefault(value, []).append(name)
+            if fact in LISTED_FACTS:
+                facts.setdefault(fact, {}).setdefault(value, []).append(name)
     return "\n".join(
         f"- {fact}: " + "; ".join(value if len(values) == 1 else f"{value} ({', '.join(names)})"
                                   for value, names in values.items())
-        for fact, values in facts.items()) or f"- Machine: {NOT_MEASURED}"
+        for fact, values in facts.items()) or f"- Weir: {NOT_MEASURED}"
+
+
+def section_block(section: Section, facts: dict[str, str], rounds: Rounds) -> str:
+    """Returns the tables, and the machine and peers with which they were measured."""
+    parts = [section_table(*each, rounds) for each in section.tables.items()]
+    if "Machine" in facts:
+        versions = ", ".join(f"{peer} {version}" for peer, version in facts.items()
+                             if peer not in ("Machine", *LISTED_FACTS))
+        parts.append(f"Machine: {facts['Machine']}." + f" Versions: {versions}." * bool(versions))
+    return "\n\n".join(parts)
 
 
 def headline(row: Row, rounds: Rounds) -> list[str]:
@@ -149,7 +163,7 @@ def blocks(results: dict[str, Result]) -> dict[str, dict[str, str]]:
     """Returns {path: {marker: text}}."""
     rounds = {key: values for each in results.values() for key, values in each["rounds"].items()}
     rows = [row for section in SECTIONS.values() for row in rows_of(section)]
-    page = {name: "\n\n".join(section_table(*each, rounds) for each in section.tables.items())
+    page = {name: section_block(section, results[name]["setup"] if name in results else {}, rounds)
             for name, section in SECTIONS.items()}
     page |= {"setup": setup(results), "peer-wins": peer_wins(rows, rounds)}
     readme = table(["Measure", WEIR, "Compared with"],

@@ -136,6 +136,23 @@ class Blocks(unittest.TestCase):
         page = render(RECORDED, log={"setup": {"Weir": "b", "Kernel": "k"}, "rounds": {}})[PAGE]
         self.assertEqual("- Weir: a (controlplane); b (log)\n- Kernel: k", page["setup"])
 
+    def test_each_section_names_its_own_machine_and_peers(self):
+        setups = {"stream": {"Machine": "A", "Kernel": "k", "nginx": "1.31", "haproxy": "3.0"},
+                  "cache": {"Machine": "B", "Kernel": "k", "nginx": "1.22"}}
+        page = blocks.blocks({name: {"setup": setup, "rounds": {}}
+                              for name, setup in setups.items()})[PAGE]
+        self.assertEqual(["Machine: A. Versions: nginx 1.31, haproxy 3.0.",
+                          "Machine: B. Versions: nginx 1.22."],
+                         [page[name].splitlines()[-1] for name in setups])
+        self.assertNotIn("Machine", page["rates"] + page["setup"])
+
+    def test_a_new_column_leaves_the_figures_of_the_others(self):
+        row = SECTIONS["stream"].tables["Beside the kernel's limit, µs of CPU"][0]
+        rounds = {f"{name} {row.figure}": [us] for name, us in zip(row.names.values(), (20, 10))}
+        self.assertEqual(["20.0", "10.0 (0.50)", "not measured", "not measured"],
+                         [blocks.cell(row, column, rounds) for column in row.names])
+        self.assertEqual("- Small response: nginx", blocks.peer_wins([row], rounds))
+
     def test_only_the_text_between_markers_changes(self):
         self.assertEqual("a\n<!-- x -->\n\nnew\n\n<!-- /x -->\nb", blocks.replace_blocks(
             "page", "a\n<!-- x -->\nold\n<!-- /x -->\nb", {"x": "new"}))
