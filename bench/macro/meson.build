@@ -20,3 +20,4 @@ macro_programs += executable('log-clients', ['log_clients.c', 'log_batch.c'],
   include_directories: root, dependencies: [record_dep])
 
 subdir('http3')
+subdir('valgrind')

@@ -62,6 +62,14 @@ def text(results, load):
                       *(f"  {name}: maximum latency {us} us" for name, us in longest.items())])
 
 
+def instructions(counts: dict[str, dict[str, list[float]]]) -> str:
+    """`counts` has the instructions per request of each round, by load and contestant."""
+    return str(aligned([("LOAD", "CONTESTANT", "INSTRUCTIONS", "RANGE", "TO WEIR"), *(
+        (load, name, f"{statistics.median(each):.0f}", f"{min(each):.0f} to {max(each):.0f}",
+         f"{statistics.median(each) / statistics.median(rounds[BASE]):.3f}")
+        for load, rounds in counts.items() for name, each in rounds.items())]))
+
+
 def starts(runs):
     return aligned([("CONTESTANT", "READY AFTER S", "FULL SPEED AFTER S", "MIB"),
                     *((name, f"{seconds:.2f}", f"{compiled:.2f}", f"{size / (1 << 20):.1f}")

@@ -197,18 +197,10 @@ endif
 shift_clock = shared_module('shift_clock', 'shift_clock.c',
   override_options: ['b_lto=false', 'b_sanitize=none'])
 
-# Valgrind cannot run AVX-512, which a native build may use.
 shared_writes = []
-valgrind_dep = dependency('valgrind', required: false, include_type: 'system')
-if valgrind_dep.found() and get_option('cpu') == 'x86-64-v3' and not sanitized
+if has_valgrind_tools
   shared_writes = executable('shared-writes-amd64-linux', 'shared_writes.c',
-    dependencies: valgrind_dep,
-    c_args: ['-DVGA_amd64', '-DVGO_linux', '-DVGP_amd64_linux', '-fno-stack-protector', '-fno-lto'],
-    link_args: ['-fuse-ld=bfd', '-static', '-nostdlib', '-Wl,-u,_start',
-      '-L' + valgrind_dep.get_variable('libdir') / 'valgrind', '-lcoregrind-amd64-linux',
-      '-lvex-amd64-linux', '-lgcc', '-lgcc-sup-amd64-linux',
-      '-Wl,-Ttext-segment=' + valgrind_dep.get_variable('valt_load_address'),
-      '-Wl,--wrap=vgModuleLocal_get_linux_syscall_entry'], pie: false)
+    dependencies: valgrind_tool_dep, link_args: valgrind_tool_link_args, pie: false)
 endif
 
 # Copies of the daemons, from the same objects, whose calls the fault sweep can fail.

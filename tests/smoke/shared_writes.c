@@ -124,17 +124,6 @@ static IRSB *instrument(VgCallbackClosure *closure, IRSB *block, const VexGuestL
     return copy;
 }
 
-// Valgrind 3.19 lacks openat2(), and stops all threads while one waits in io_uring_enter(). Its
-// handler of sched_yield() suits any call: it passes the arguments on, and lets other threads run.
-void *builtin_handler(UInt number) __asm__("__real_vgModuleLocal_get_linux_syscall_entry");
-void *find_handler(UInt number) __asm__("__wrap_vgModuleLocal_get_linux_syscall_entry");
-void *find_handler(UInt number)
-{
-    Bool passes =
-        number == __NR_io_uring_enter || number == __NR_io_uring_register || number == __NR_openat2;
-    return builtin_handler(passes ? __NR_sched_yield : number);
-}
-
 // Stands for the callbacks that Valgrind requires and the tool does not need.
 static void ignore(void)
 {

@@ -43,8 +43,11 @@ class Figures:
 
 
 def execute(run: Run, command: list[str]) -> str:
-    done = subprocess.run(command, capture_output=True, text=True, timeout=run.seconds + 60,
-                          preexec_fn=prepare(run.core), check=False)
+    try:
+        done = subprocess.run(command, capture_output=True, text=True, timeout=run.seconds + 60,
+                              preexec_fn=prepare(run.core), check=False)
+    except subprocess.TimeoutExpired as error:
+        raise LabError(f"{os.path.basename(command[0])} did not end: raise --seconds") from error
     if done.returncode:
         raise LabError(f"{os.path.basename(command[0])} failed: {done.stdout} {done.stderr}")
     return done.stdout

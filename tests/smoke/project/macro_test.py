@@ -139,6 +139,16 @@ class Http(unittest.TestCase):
         # A process that got no requests would show no CPU time.
         self.assertRegex(done.stdout, r"(?m)^weir +[1-9].*\nother +[1-9]")
 
+    def test_instructions_are_counted(self):
+        tool = pathlib.Path(harness.BUILD, "bench/macro/valgrind/instructions-amd64-linux")
+        if len(os.sched_getaffinity(0)) < 2 or not tool.exists():
+            self.skipTest("needs two processors, Valgrind, and a build with -Dcpu=x86-64-v3")
+        done = run_bench("http", "--rounds", "1", "--instructions", "--loads", "fixed,small")
+        self.assertEqual(0, done.returncode, done.stderr)
+        local, proxied = map(int, re.findall(r"(?m)^\w+ +weir +(\d+) ", done.stdout))
+        self.assertLess(1000, local)
+        self.assertLess(local, proxied)
+
     def test_an_unknown_load_is_named(self):
         done = run_bench("http", "--loads", "small,huge")
         self.assertEqual(2, done.returncode)
