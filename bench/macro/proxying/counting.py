@@ -40,7 +40,7 @@ def per_request(child: Any, generate: Callable[[int], int], seconds: int) -> flo
         requests = generate(duration)
         return read_counter(child) - before, requests
 
-    (short, few), (long, many) = run(seconds), run(3 * seconds)
+    (short, few), (long, many) = run(1 + seconds), run(2 + 2 * seconds)
     if many <= few:
         raise LabError(f"{many} requests in the long run, {few} in the short one: raise --seconds")
     return (long - short) / (many - few)
