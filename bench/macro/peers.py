@@ -35,7 +35,7 @@ def find(name: str, feature: str = "") -> str | None:
     as "http_v3", or a build option of HAProxy, such as "QUIC"."""
     for program in (*(str(source / "bin" / name) for source in SOURCES), find_program(name)):
         if program and os.path.exists(program) and (not feature or has_feature(program, feature)):
-            return program
+            return str(program)
     return None
 
 
