@@ -226,6 +226,7 @@ uint32_t transport_turn(struct transport *transport, uint64_t until_ns)
     measure_load(transport, happened);
     timer_wheel_advance(&transport->timers, transport->now_ns, transport);
     sockets_turn(transport);
+    listeners_turn(transport);
     transport_serve_waiters(transport);
     run_tasks(&transport->delayed);
     flush(transport);

@@ -17,6 +17,7 @@
 #include "dataplane/daemon/state/flow_state.h"
 #include "dataplane/daemon/state/renames.h"
 #include "dataplane/daemon/upgrade/retired.h"
+#include "dataplane/daemon/upgrade/shared_sockets.h"
 #include "dataplane/stream/cache/cache.h"
 
 static enum error explain_store(int error, char *errbuf)
@@ -403,6 +404,10 @@ static const struct service retired_service = {.handover = HANDOVER_SAVED,
                                                .save = retired_save,
                                                .turns_while_retired = true,
                                                .stop = retired_stop};
+static const struct service sockets_service = {.handover = HANDOVER_NOTHING,
+                                               .start = shared_sockets_start,
+                                               .turn = shared_sockets_turn,
+                                               .turns_while_paused = true};
 static const struct service bgp_service = {.handover = HANDOVER_SAVED,
                                            .start = start_bgp,
                                            .turn = announce_turn,
@@ -493,10 +498,10 @@ static const struct service store_service = {.handover = HANDOVER_SAVED,
 // starts after it. An upgrade takes the ports last, because that pauses the traffic. Renames
 // are committed after both planes have applied them. The store follows all that write to it.
 const struct service *const daemon_services[] = {
-    &host_service,    &retired_service, &bgp_service,    &vrrp_service,     &privileges_service,
-    &bans_service,    &health_service,  &drains_service, &failover_service, &acme_service,
-    &packets_service, &log_service,     &flows_service,  &streams_service,  &ports_service,
-    &sync_service,    &renames_service, &store_service,
+    &host_service,    &retired_service, &bgp_service,     &vrrp_service,     &privileges_service,
+    &bans_service,    &health_service,  &drains_service,  &failover_service, &acme_service,
+    &packets_service, &log_service,     &flows_service,   &streams_service,  &ports_service,
+    &sync_service,    &renames_service, &sockets_service, &store_service,
 };
 
 const size_t daemon_service_count = COUNT_OF(daemon_services);

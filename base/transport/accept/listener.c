@@ -14,11 +14,6 @@
 // outage, so after this time they are accepted, and their requests are refused.
 #define FULL_PAUSE_NS NANOSECONDS_PER_SECOND
 
-// A new connection wakes only one of the rings that accept from a socket. If that ring's process is
-// dying, no other sees the connection until the next one arrives. A new accept looks at the queue
-// first, so each is renewed at this interval.
-#define RENEWAL_NS NANOSECONDS_PER_SECOND
-
 // A multishot accept may take a whole listen queue at once. With less room than that, the listener
 // polls its socket instead, and checks for room before each accept.
 #define BURST_MAX 4096u
@@ -32,7 +27,7 @@ struct listener {
     const struct listener_user *user;
     void *context;
     struct ring_operation accepting;
-    struct timer retry, renewal;
+    struct timer retry;
     struct acceptor socket;
     uint64_t waits_since_ns; // for room for the next client; 0: it does not wait
     uint16_t keepalive_s;    // for its connections
@@ -123,9 +118,6 @@ static void accept_more(struct listener *listener)
         ring_accept(transport->ring, listener->socket.fd, &listener->accepting);
     else
         ring_poll(transport->ring, listener->socket.fd, &listener->accepting);
-    if (!timer_is_running(&listener->renewal)) // all listeners in one turn
-        timer_start(&transport->timers, &listener->renewal,
-                    (transport->now_ns / RENEWAL_NS + 1) * RENEWAL_NS);
 }
 
 static void stop_accepting(struct listener *listener)
@@ -216,7 +208,7 @@ static void take_batch(struct listener *listener)
 }
 
 // If a wake-up has met our cancellation, the other process sees that connection late: see
-// RENEWAL_NS.
+// transports_renew_accepts().
 static void empty_queue(struct listener *listener)
 {
     for (uint32_t i = 0; i < BURST_MAX && !transport_is_full(listener->transport); i++) {
@@ -259,9 +251,21 @@ static void try_again(struct timer *timer, uint64_t now_ns, void *context)
     end_pause(FROM(timer, retry));
 }
 
-static void renew(struct timer *timer, uint64_t now_ns, void *context)
+static _Atomic uint32_t renewals;
+
+void transports_renew_accepts(void)
 {
-    stop_accepting(FROM(timer, renewal));
+    renewals++;
+}
+
+void listeners_turn(struct transport *transport)
+{
+    const uint32_t wanted = renewals;
+    if (transport->renewals == wanted)
+        return;
+    transport->renewals = wanted;
+    for (struct listener *listener = transport->listeners; listener; listener = listener->next)
+        stop_accepting(listener); // accepted() starts again
 }
 
 void listeners_resume(struct transport *transport)
@@ -287,7 +291,6 @@ enum error transport_listen(struct transport *transport, int fd, const struct li
         .socket = {.fd = fd, .epoll_fd = -1},
     };
     timer_init(&made->retry, try_again);
-    timer_init(&made->renewal, renew);
     transport->listeners = made;
     accept_more(made);
     *listener = made;
@@ -329,7 +332,6 @@ void listener_close(struct listener *listener)
 {
     listener->closed = true;
     timer_cancel(&listener->transport->timers, &listener->retry);
-    timer_cancel(&listener->transport->timers, &listener->renewal);
     if (listener->accepts)
         stop_accepting(listener);
     else

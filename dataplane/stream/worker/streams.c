@@ -511,6 +511,12 @@ void streams_set_node_drained(struct streams *streams, bool drained)
     }
 }
 
+void streams_wake(struct streams *streams)
+{
+    for (uint32_t i = 0; i < streams->worker_count; i++)
+        transport_wake(streams->workers[i].transport);
+}
+
 uint64_t streams_stall_ns(struct streams *streams, uint64_t now_ns)
 {
     uint64_t longest_ns = 0;

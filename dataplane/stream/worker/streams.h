@@ -64,6 +64,9 @@ uint64_t streams_turn(struct streams *streams, uint64_t now_ns);
 // Returns a borrowed descriptor, or -1. Each call of streams_turn() may change it.
 int streams_fd(const struct streams *streams);
 
+// Makes each worker run an iteration.
+void streams_wake(struct streams *streams);
+
 // Returns the longest time for which a worker has been stuck. An idle worker sleeps, so each call
 // wakes the workers: call it about ten times per second.
 uint64_t streams_stall_ns(struct streams *streams, uint64_t now_ns);

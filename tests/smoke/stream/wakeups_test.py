@@ -11,15 +11,18 @@ import signal
 import socket
 import threading
 import time
+from types import SimpleNamespace
 
 import broker
 import harness
 from http_server import Handler, Server
 from lab import wait_until
 from name_server import NameServer, with_resolv_conf
-from streams import HOST, PLAIN, StreamTest, backend, configuration, request_once, wait_for_records
+from streams import (HOST, PLAIN, StreamTest, backend, configuration, request_once, upgraded,
+                     wait_for_records)
 
 MAIN, ACCESS_LOG, TRACING = "weir-dataplane", "weir-access-log", "weir-tracing"
+WORKER = "weir-stream0"
 ORIGIN, COLLECTOR = 9001, 4318
 OTHER = "127.0.0.2"
 
@@ -106,6 +109,15 @@ class WakeUps(IdleTest):
         before = sleeps(plane)
         wait_until(lambda: {MAIN, ACCESS_LOG, TRACING} <= set(sleeps(plane) - before), 30,
                    "the threads to wake without an event")
+
+    def test_an_idle_worker_renews_its_accepts_only_around_an_upgrade(self):
+        plane = self.stream_plane(self.site())
+        self.assertLess(wake_ups_per_second(plane, lambda: time.sleep(1)).get(WORKER, 0), 0.9)
+        with upgraded(plane):
+            successor = SimpleNamespace(
+                process=SimpleNamespace(pid=plane.ask("show", "status")["pid"]))
+            before = sleeps(successor)[WORKER]
+            wait_until(lambda: sleeps(successor)[WORKER] >= before + 6, 15, "the renewals")
 
     def test_requests_do_not_wake_the_other_threads(self):
         plane = self.stream_plane(self.site())
