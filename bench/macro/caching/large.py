@@ -20,6 +20,7 @@ from rig import PORTS, Server, origin_requests
 ROWS = ("file-16m", "file-16m-tls", "file-16m-h2", "hit-1m-tls", "hit-1m-h2", "disk-1m-tls")
 CLIENTS = 8
 DISK_TO_MEMORY = 8
+THREADS = "nginx aio threads"  # the same process, in a location with that directive
 
 
 @contextlib.contextmanager
@@ -45,11 +46,12 @@ def stock(plan: Plan, server: Server, source: str) -> list[str]:
     count = DISK_TO_MEMORY * plan.mebibytes if source == "disk" else 16
     paths = [f"/{MIB}/{number}" for number in range(count)]
     if source == "file":
-        paths = [f"/files/{number}" for number in range(CLIENTS)]
+        location = "threads" if server.name == THREADS else "files"
+        paths = [f"/{location}/{number}" for number in range(CLIENTS)]
         if not (folder / "files").exists():
             (folder / "files").mkdir()
-            for path in paths:
-                (folder / path[1:]).write_bytes(os.urandom(16 * MIB))
+            for number in range(CLIENTS):
+                (folder / f"files/{number}").write_bytes(os.urandom(16 * MIB))
     elif source == "disk" and server.name == "nginx":
         paths = [f"/direct{path}" for path in paths]
         (folder / f"direct/{MIB}").mkdir(parents=True)
@@ -96,6 +98,9 @@ def responses(plan: Plan, load: str) -> str:
     with contextlib.ExitStack() as stack:
         servers = [stack.enter_context(started(plan, name, source == "disk"))
                    for name in plan.names if name != "varnish"]  # it has neither TLS nor files
+        if load == "file-16m":
+            servers += [Server(THREADS, server.pid, server.port)
+                        for server in servers if server.name == "nginx"]
         paths = {server.name: stock(plan, server, source) for server in servers}
         for number, server in itertools.product(range(plan.rounds), servers):
             run = measure(plan, server, load, paths[server.name])
