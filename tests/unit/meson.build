@@ -80,7 +80,7 @@ unit_tests = [
     'separate': ['ring']},
   {'dir': 'base/transport', 'prefix': 'transport_', 'deps': [transport_dep],
     'shared': ['client_hello', 'gather', 'handshake_queue', 'listener', 'scratch', 'socket',
-      'tls']},
+      'splice', 'tls']},
 
   {'dir': 'storage/device', 'deps': [device_dep],
     'shared': ['cache', 'file'],

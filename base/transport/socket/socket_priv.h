@@ -55,6 +55,7 @@ struct socket_connection {
     bool resets;    // SO_LINGER is 0, so the kernel sends a reset when the socket is closed
     bool finish_wanted, finish_sent;
     bool peer_finished;
+    bool awaits_drain;         // see connection_await_drain()
     bool watches, was_watched; // `watching` is the kernel's; it has been
     uint8_t in_flight;         // pieces of `queue`, its first
     uint16_t error;            // the errno with which it has failed, or 0
@@ -157,3 +158,5 @@ void socket_abort_zero_copy(struct socket_connection *self);
 // Splices what has arrived to the user's target. Returns false if it has received nothing: an
 // ordinary read then gets the bytes, or reports the end or the error.
 bool socket_splice(struct socket_connection *self);
+// Undoes connection_await_drain(), once the socket is writable.
+void socket_end_drain(struct socket_connection *self);

@@ -118,7 +118,8 @@ static bool splice_queue(struct socket_connection *self)
         return false;
     size_t size = splicer_send(&self->transport->splicer, self->fd, self->queue->parts,
                                self->queue->buffers, self->base.queued_pieces);
-    advance_queue(self, size);
+    socket_release_queue(self, advance_queue(self, size));
+    self->owes_sent = !self->queue;
     return size > 0;
 }
 
@@ -177,7 +178,7 @@ static void start_send(struct socket_connection *self)
     if (self->has_large)
         send_directly(self);
     self->owes_sent = !self->queue;
-    // After a splice, the user may add more in this turn. sockets_turn() sends the rest.
+    // After a splice, sockets_turn() sends the rest, or reports that there is none.
     if (!self->queue || splice_queue(self)) {
         socket_wait(self);
         return;
@@ -214,9 +215,21 @@ void socket_send_queue(struct socket_connection *self)
         report_sent(self);
 }
 
+// Returns true if the last piece can be spliced. More of them may follow in this iteration, and
+// one splice then sends them all.
+static bool gathers_splice(const struct socket_connection *self)
+{
+    const uint32_t last = self->base.queued_pieces - 1U;
+    return self->base.queued_bytes > SPLICE_RUN_MIN && !self->has_large &&
+           splicer_takes(&self->transport->splicer, self->queue->parts[last],
+                         self->queue->buffers[last]);
+}
+
 static void send_queued(struct socket_connection *self)
 {
-    if (self->queue && !self->is_corked)
+    if (self->queue && gathers_splice(self))
+        socket_wait(self);
+    else if (self->queue && !self->is_corked)
         start_send(self);
     if (!self->base.blocked)
         update_blocked(self);
@@ -282,6 +295,8 @@ void socket_send_finish(struct socket_connection *self)
 // takes some bytes.
 static void unblock(struct socket_connection *self)
 {
+    if (self->awaits_drain)
+        socket_end_drain(self);
     measure_credit(self);
     if (self->credit < CREDIT_MIN)
         self->credit = self->measured_credit = CREDIT_MIN;

@@ -1,6 +1,7 @@
 // Moves bytes to a socket without copying them, from another socket or from a pipe.
 // docs/design/proxy.md#handshakes-and-splicing
 #include <errno.h>
+#include <netinet/tcp.h>
 #include <unistd.h>
 
 #include "base/transport/socket/socket_priv.h"
@@ -29,6 +30,28 @@ uint32_t connection_send_pipe(struct connection *connection, int pipe_fd, uint32
     else if (sent > 0)
         socket_await_space(self);
     return (uint32_t)sent;
+}
+
+static bool set_unsent_limit(const struct socket_connection *self, int bytes)
+{
+    return setsockopt(self->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes)) == 0;
+}
+
+// With a TCP_NOTSENT_LOWAT of 1, a socket is writable only when it has nothing left to transmit.
+bool connection_await_drain(struct connection *connection)
+{
+    struct socket_connection *self = socket_of(connection);
+    if (!is_idle(self) || !set_unsent_limit(self, 1))
+        return false;
+    self->awaits_drain = true;
+    socket_await_space(self);
+    return true;
+}
+
+void socket_end_drain(struct socket_connection *self)
+{
+    self->awaits_drain = false;
+    set_unsent_limit(self, 0); // the system's default
 }
 
 // Empties the pipe into the inbox.

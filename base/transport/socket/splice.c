@@ -48,87 +48,103 @@ void splicer_close(struct splicer *splicer)
     splicer->is_open = false;
 }
 
-static bool is_allowed(const struct buffer *buffer)
-{
-    return buffer->kind == BUFFER_LENT && buffer->number != SPLICE_FORBIDDEN;
-}
-
-// Returns the whole pages of a part, without the page of its last byte. Returns an empty run if
-// they are too few.
-static struct iovec run_of(struct iovec part)
+// Returns the whole pages of a part. Returns an empty run if the part has to be copied.
+static struct iovec run_of(struct iovec part, const struct buffer *buffer)
 {
     size_t before = -(uintptr_t)part.iov_base % PAGE_BYTES;
-    if (part.iov_len <= before + SPLICE_RUN_MIN)
+    if (part.iov_len <= before + SPLICE_RUN_MIN || buffer->kind != BUFFER_LENT ||
+        buffer->number == SPLICE_FORBIDDEN)
         return (struct iovec){0};
     return (struct iovec){.iov_base = (uint8_t *)part.iov_base + before,
-                          .iov_len = (part.iov_len - before - 1) / PAGE_BYTES * PAGE_BYTES};
+                          .iov_len = (part.iov_len - before) / PAGE_BYTES * PAGE_BYTES};
 }
 
-// Returns how many bytes the socket has taken.
-static size_t splice_run(struct splicer *splicer, int fd, struct iovec run)
+bool splicer_takes(const struct splicer *splicer, struct iovec part, const struct buffer *buffer)
 {
-    size_t sent = 0;
-    while (sent < run.iov_len) {
-        const struct iovec rest = {(uint8_t *)run.iov_base + sent, run.iov_len - sent};
-        ssize_t piped = vmsplice(splicer->pipe[1], &rest, 1, SPLICE_F_NONBLOCK);
-        if (piped <= 0) {
-            splicer->is_unsupported = errno == EPERM || errno == ENOSYS; // a seccomp profile
-            break;
-        }
-        ssize_t taken =
-            (ssize_t)splicer_send_pipe(splicer, splicer->pipe[0], fd, (size_t)piped, SPLICE_F_MORE);
-        sent += (size_t)taken;
-        if (taken == piped)
-            continue;
-        // The rest must not reach the next connection.
-        if (splice(splicer->pipe[0], NULL, splicer->null, NULL, (size_t)(piped - taken),
-                   SPLICE_F_NONBLOCK) != piped - taken)
-            splicer_close(splicer);
-        break;
-    }
-    return sent;
+    return run_of(part, buffer).iov_len > 0 && !splicer->is_unsupported;
 }
 
-// Adds the bytes that the socket takes to `*sent`. Returns true if it took all.
-static bool copy_parts(int fd, struct iovec *parts, uint32_t count, size_t *sent)
+// The progress of one call of splicer_send().
+struct batch {
+    struct splicer *splicer;
+    int fd;
+    size_t piped; // bytes in the pipe
+    size_t sent;
+};
+
+// Empties the pipe. Returns true if it had bytes, and the socket has taken them all.
+static bool flush(struct batch *batch, unsigned flags)
 {
-    size_t size = 0;
-    for (uint32_t i = 0; i < count; i++)
-        size += parts[i].iov_len;
-    const struct msghdr message = {.msg_iov = parts, .msg_iovlen = count};
-    ssize_t taken = sendmsg(fd, &message, MSG_DONTWAIT | MSG_NOSIGNAL | MSG_MORE);
-    *sent += taken < 0 ? 0 : (size_t)taken;
-    return taken == (ssize_t)size;
+    struct splicer *splicer = batch->splicer;
+    if (batch->piped == 0)
+        return false;
+    size_t taken = splicer_send_pipe(splicer, splicer->pipe[0], batch->fd, batch->piped, flags);
+    size_t rest = batch->piped - taken;
+    batch->sent += taken;
+    batch->piped = 0;
+    // The rest must not reach the next connection.
+    if (rest > 0 && splice(splicer->pipe[0], NULL, splicer->null, NULL, rest, SPLICE_F_NONBLOCK) !=
+                        (ssize_t)rest)
+        splicer_close(splicer);
+    return rest == 0;
 }
 
+// Puts the parts into the pipe, as copies or as references, and consumes them. A full pipe is
+// flushed. Returns false if the batch cannot continue, and the pipe is then empty.
+static bool append(struct batch *batch, struct iovec *parts, uint32_t count, bool copies)
+{
+    struct splicer *splicer = batch->splicer;
+    do {
+        ssize_t result = copies ? writev(splicer->pipe[1], parts, (int)count)
+                                : vmsplice(splicer->pipe[1], parts, count, SPLICE_F_NONBLOCK);
+        if (result < 0 && (errno == EPERM || errno == ENOSYS)) // a seccomp profile
+            splicer->is_unsupported = true;
+        size_t size = result < 0 ? 0 : (size_t)result;
+        batch->piped += size;
+        for (; count > 0 && size >= parts->iov_len; count--)
+            size -= parts++->iov_len;
+        if (count == 0)
+            return true;
+        *parts = (struct iovec){(uint8_t *)parts->iov_base + size, parts->iov_len - size};
+    } while (flush(batch, SPLICE_F_MORE));
+    return false;
+}
+
+// The bytes around the runs are copied into the pipe, which costs less than a send for each.
 size_t splicer_send(struct splicer *splicer, int fd, const struct iovec *parts,
                     struct buffer *const *buffers, uint32_t count)
 {
     CHECK(count <= CONNECTION_PIECES);
+    uint32_t first = 0;
+    while (first < count && !splicer_takes(splicer, parts[first], buffers[first]))
+        first++;
+    if (first == count || (!splicer->is_open && !open_pipe(splicer)))
+        return 0;
+    struct batch batch = {.splicer = splicer, .fd = fd};
     struct iovec copied[CONNECTION_PIECES]; // what lies between the last run and the next
     uint32_t copied_count = 0;
-    size_t sent = 0;
-    for (uint32_t i = 0; i < count && !splicer->is_unsupported; i++) {
-        copied[copied_count++] = parts[i];
-        struct iovec run = run_of(parts[i]);
-        if (!is_allowed(buffers[i]) || run.iov_len == 0)
+    for (uint32_t i = 0; i < count; i++) {
+        struct iovec run = run_of(parts[i], buffers[i]);
+        if (run.iov_len == 0) {
+            copied[copied_count++] = parts[i];
             continue;
+        }
         size_t before = (size_t)((uint8_t *)run.iov_base - (uint8_t *)parts[i].iov_base);
-        copied[copied_count - 1].iov_len = before;
-        if ((!splicer->is_open && !open_pipe(splicer)) ||
-            !copy_parts(fd, copied, copied_count, &sent))
-            break;
-        size_t taken = splice_run(splicer, fd, run);
-        if (taken > 0)
-            buffers[i]->number = SPLICE_DONE;
-        sent += taken;
-        if (taken < run.iov_len)
-            break;
-        copied[0] = (struct iovec){.iov_base = (uint8_t *)run.iov_base + run.iov_len,
-                                   .iov_len = parts[i].iov_len - before - run.iov_len};
-        copied_count = 1;
+        const struct iovec after = {(uint8_t *)run.iov_base + run.iov_len,
+                                    parts[i].iov_len - before - run.iov_len};
+        if (before > 0)
+            copied[copied_count++] = (struct iovec){parts[i].iov_base, before};
+        if (copied_count > 0 && !append(&batch, copied, copied_count, true))
+            return batch.sent;
+        buffers[i]->number = SPLICE_DONE;
+        if (!append(&batch, &run, 1, false))
+            return batch.sent;
+        copied[0] = after;
+        copied_count = after.iov_len > 0;
     }
-    return sent;
+    if (copied_count == 0 || append(&batch, copied, copied_count, true))
+        flush(&batch, 0);
+    return batch.sent;
 }
 
 size_t splicer_relay(struct splicer *splicer, int from, int to, size_t size, size_t *sent)

@@ -31,9 +31,12 @@ struct splicer {
 // count as 0 bytes. `flags` are those of splice(2).
 size_t splicer_send_pipe(struct splicer *splicer, int pipe_fd, int fd, size_t size, unsigned flags);
 
-// Sends a prefix of `parts` to a non-blocking socket, and returns its size. `buffers[i]` holds
-// `parts[i]`. At least one byte is left, because only the caller's own send flushes the socket.
-// That send also reports any error.
+// Returns true if splicer_send() would send most of this part of `buffer` without a copy.
+bool splicer_takes(const struct splicer *splicer, struct iovec part, const struct buffer *buffer);
+
+// Sends a prefix of `parts` to a non-blocking socket, and returns its size. That is 0 unless the
+// splicer takes one of them. `buffers[i]` holds `parts[i]`. The caller's own send of any rest
+// flushes the socket, and reports any error.
 size_t splicer_send(struct splicer *splicer, int fd, const struct iovec *parts,
                     struct buffer *const *buffers, uint32_t count);
 
@@ -52,3 +55,7 @@ struct connection;
 // free. That makes the next send large, but leaves fewer bytes in flight.
 uint32_t connection_send_pipe(struct connection *connection, int pipe_fd, uint32_t size,
                               bool fills);
+
+// Makes the connection `blocked` until the kernel has transmitted all that it holds. Returns false
+// if that is not possible: a send is in progress, or the socket is not TCP.
+bool connection_await_drain(struct connection *connection);

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/os/clock.h"
+#include "base/transport/socket/splice.h"
 #include "base/transport/transport_priv.h"
 #include "tests/loopback.h"
 #include "tests/test.h"
@@ -216,7 +217,6 @@ static void spliced_pieces_arrive_in_order_after_a_close(void **state)
             };
             connection_send(connection, &(struct piece){&lent[i].buffer, i * size, size}, 1);
         }
-        assert_int_equal(lent[0].buffer.number, SPLICE_DONE);
         connection_close(connection, false);
         size_t have = 0;
         for (ssize_t more = round % 2; more != 0; turn(&heard)) {
@@ -228,6 +228,7 @@ static void spliced_pieces_arrive_in_order_after_a_close(void **state)
         close(peer);
         while (released < count)
             turn(&heard);
+        assert_true(have == 0 || lent[0].buffer.number == SPLICE_DONE);
         if (have > 0)
             assert_int_equal(transport_counters(heard.transport)->sent_bytes, have);
         transport_destroy(heard.transport);
@@ -257,6 +258,29 @@ static size_t receive_all(int fd, uint8_t *bytes, size_t size)
     for (ssize_t more; got < size && (more = recv(fd, bytes + got, size - got, 0)) > 0;)
         got += (size_t)more;
     return got;
+}
+
+// The send buffer has plenty of space all the time.
+static void a_drain_ends_when_all_is_transmitted(void **state)
+{
+    static uint8_t bytes[LONG_SIZE];
+    struct heard heard;
+    int unix_peer, peer, fd = connect_slow_peer(&peer);
+    assert_false(connection_await_drain(create(&heard, &unix_peer)));
+    struct connection *connection = socket_connection_create(heard.transport, fd);
+    connection_use(connection, &user, &heard);
+    assert_int_equal(write(fd, bytes, LONG_SIZE / 2), LONG_SIZE / 2);
+    assert_true(connection_await_drain(connection));
+    for (uint32_t i = 0; i < 5; i++)
+        turn(&heard);
+    assert_true(connection->blocked);
+    assert_int_equal(receive_all(peer, bytes, LONG_SIZE / 2), LONG_SIZE / 2);
+    while (connection->blocked)
+        turn(&heard);
+    assert_int_equal(write(fd, bytes, LONG_SIZE), LONG_SIZE); // the limit is gone
+    transport_destroy(heard.transport);
+    close(unix_peer);
+    close(peer);
 }
 
 // A Unix socket refuses the send, as an old kernel does.
@@ -348,6 +372,7 @@ int main(void)
         cmocka_unit_test(what_came_is_heard_before_anything_is_sent),
         cmocka_unit_test(what_has_a_place_comes_there_and_in_order),
         cmocka_unit_test(data_in_the_kernel_counts_as_progress_while_the_peer_reads),
+        cmocka_unit_test(a_drain_ends_when_all_is_transmitted),
         cmocka_unit_test(a_zero_copy_send_is_repeated_if_refused_and_released_by_a_close),
         cmocka_unit_test(a_long_turn_is_not_charged_to_a_server),
         cmocka_unit_test(spliced_pieces_arrive_in_order_after_a_close),
