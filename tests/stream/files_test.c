@@ -274,6 +274,62 @@ static void several_ranges_get_a_multipart_response(void **unused)
     free(large);
 }
 
+// The sizes are around the least that is spliced, and beyond one pipe.
+static void ranges_of_any_alignment_have_their_bytes(void **unused)
+{
+    static const uint32_t firsts[] = {0, 1, 2049, 4095, 4096, 4097, 65535, (1U << 20) - 1};
+    static const uint32_t sizes[] = {132U << 10, 136U << 10, 144U << 10, 148U << 10, 1200U << 10};
+    char *large = serve_large(), range[64];
+    for (size_t i = 0; i < COUNT_OF(firsts) * COUNT_OF(sizes) * 3; i++) {
+        const uint32_t first = firsts[i / 3 / COUNT_OF(sizes)];
+        const uint32_t size = sizes[i / 3 % COUNT_OF(sizes)] - 1 + (uint32_t)(i % 3);
+        snprintf(range, sizeof(range), "Range: bytes=%u-%u\r\n", first, first + size - 1);
+        assert_int_equal(content_fetch("GET /large", range), 206);
+        if (received.body_size != size || memcmp(received.body, large + first, size) != 0)
+            fail_msg("%s", range);
+    }
+    free(large);
+}
+
+static int request_from(uint32_t first)
+{
+    int client =
+        rig_requestf(&rig, "GET /large HTTP/1.1\r\nHost: h\r\nRange: bytes=%u-\r\n\r\n", first);
+    assert_int_equal(content_read_head(client), 206);
+    return client;
+}
+
+// Reads at most `size` bytes, compares them with the file at `*offset`, and advances that.
+static void expect_more(int client, const char *large, uint32_t *offset, size_t size)
+{
+    static char bytes[1 << 18];
+    ssize_t got = read(client, bytes, size);
+    assert_true(got > 0 && memcmp(bytes, large + *offset, (size_t)got) == 0);
+    *offset += (uint32_t)got;
+}
+
+// A client that leaves while a part is on its way leaves that part in a pipe.
+static void slow_and_vanishing_clients_leave_no_bytes_to_others(void **unused)
+{
+    char *large = serve_large();
+    uint32_t fast_at = 1, slow_at = 5000;
+    int fast = request_from(fast_at), slow = request_from(slow_at);
+    for (uint32_t round = 0; fast_at < LARGE_SIZE; round++) {
+        uint32_t gone_at = round * 4099;
+        int gone = request_from(gone_at);
+        for (uint32_t i = 0; i < round % 4; i++)
+            expect_more(gone, large, &gone_at, 1 << 18);
+        close(gone);
+        expect_more(fast, large, &fast_at, 1 << 18);
+        expect_more(slow, large, &slow_at, 9000);
+    }
+    while (slow_at < LARGE_SIZE)
+        expect_more(slow, large, &slow_at, 1 << 18);
+    close(fast);
+    close(slow);
+    free(large);
+}
+
 static void a_large_file_survives_a_reload(void **unused)
 {
     char *large = serve_large();
@@ -325,17 +381,24 @@ static void stalled_clients_hold_no_buffers_and_release_everything(void **unused
     free(large);
 }
 
+// The new end is before the parts that were sent, in a spliced part, or in the copied end.
 static void a_truncated_file_ends_the_connection(void **unused)
 {
-    free(serve_large());
-    int client = rig_request(&rig, GET_LARGE);
-    assert_int_equal(content_read_head(client), 200);
-    assert_int_equal(truncate("www/large", 0), 0);
-    char bytes[65536];
-    while (read(client, bytes, sizeof(bytes)) > 0)
-        continue;
-    close(client);
-    content_await(STREAM_REFUSALS, REFUSAL_FILE_FAILED, 1);
+    static const uint32_t sizes[] = {0, (3U << 20) + 7, LARGE_SIZE - 40000, LARGE_SIZE - 1};
+    char *large = serve_large(), bytes[65536];
+    for (size_t i = 0; i < COUNT_OF(sizes); i++) {
+        content_write("www/large", large);
+        int client = rig_request(&rig, GET_LARGE);
+        assert_int_equal(content_read_head(client), 200);
+        assert_int_equal(truncate("www/large", sizes[i]), 0);
+        size_t total = 0;
+        for (ssize_t got; (got = read(client, bytes, sizeof(bytes))) > 0; total += (size_t)got)
+            assert_true(sizes[i] == 0 || memcmp(bytes, large + total, (size_t)got) == 0);
+        assert_true(total < LARGE_SIZE);
+        close(client);
+        content_await(STREAM_REFUSALS, REFUSAL_FILE_FAILED, i + 1);
+    }
+    free(large);
 }
 
 int main(void)
@@ -352,6 +415,8 @@ int main(void)
         CONTENT_TEST(a_file_in_memory_changes_at_once),
         CONTENT_TEST(conditions_and_ranges_decide_the_status),
         CONTENT_TEST(several_ranges_get_a_multipart_response),
+        CONTENT_TEST(ranges_of_any_alignment_have_their_bytes),
+        CONTENT_TEST(slow_and_vanishing_clients_leave_no_bytes_to_others),
         CONTENT_TEST(a_large_file_survives_a_reload),
         CONTENT_TEST(stalled_clients_hold_no_buffers_and_release_everything),
         CONTENT_TEST(a_truncated_file_ends_the_connection),

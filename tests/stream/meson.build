@@ -31,6 +31,7 @@ shared = {
   'failover': 'dataplane/stream/upstream dataplane/resilience',
   'faults': 'dataplane/stream/exchange dataplane/stream/proxy dataplane/stream/upstream dataplane/stream/worker',
   'file_copies': 'dataplane/stream/files',
+  'file_pipes': 'dataplane/stream/files',
   'files': 'dataplane/stream/files',
   'grpc': 'dataplane/stream/http2 dataplane/stream/upstream dataplane/stream/exchange',
   'guards': 'dataplane/stream/exchange dataplane/stream/route dataplane/stream/filter',

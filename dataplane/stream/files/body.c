@@ -13,10 +13,11 @@
 #include "dataplane/stream/files/transfer_priv.h"
 
 #define TAIL_SIZE  WINDOW_MIN // of the file's end that is compared, and the least for the last part
+#define PAGE_BYTES 4096U
 #define SPLICE_MIN FILE_READ_MAX
 #define SPLICE_MAX (1U << 20) // the default of fs.pipe-max-size
 // A full segment follows the spliced bytes, so the client does not delay their acknowledgement.
-#define UNSPLICED_END (2 * FILE_READ_MAX)
+#define UNSPLICED_END (FILE_READ_MAX + TAIL_SIZE)
 #define DISTANT_US    1000U
 #define POLL_MAX_NS   (50 * NANOSECONDS_PER_MILLISECOND)
 
@@ -141,9 +142,9 @@ static void part_piped(void *owner, int32_t result)
     struct connection *target = exchange_splice_target(exchange);
     uint32_t sent = 0;
     if (result > 0 && target)
-        sent = connection_send_pipe(target, transfer->reader->pipe[0], (uint32_t)result,
+        sent = connection_send_pipe(target, transfer->reader->pipe.read_fd, (uint32_t)result,
                                     transfer->body.is_distant);
-    file_reader_close_pipe(transfer->reader);
+    file_reader_release_pipe(transfer->reader);
     if (sent > 0) {
         transfer->range.first += sent;
         exchange->downstream->spliced(exchange, sent);
@@ -181,7 +182,8 @@ static void poll_acknowledgements(struct timer *timer, uint64_t now_ns, void *co
     exchange_flow(exchange);
 }
 
-// Returns true if the socket still refers to the file's pages. No event reports the end of that.
+// Returns true if the socket still refers to the file's pages. No event reports the end of that,
+// so it is polled for, but only after the socket has transmitted them.
 static bool awaits_acknowledgements(struct exchange *exchange)
 {
     struct file_body *body = &transfer_of(exchange)->body;
@@ -190,6 +192,13 @@ static bool awaits_acknowledgements(struct exchange *exchange)
     if (!body->spliced_to || connection_unacknowledged(body->spliced_to) <=
                                  exchange->stream.sent_bytes - body->spliced_end)
         return false;
+    if (connection_is_sending(body->spliced_to))
+        return true;
+    if (!body->has_drained) {
+        body->has_drained = true;
+        if (connection_await_drain(body->spliced_to))
+            return true;
+    }
     if (body->waits_since_ns == 0) {
         body->waits_since_ns = now_ns;
         timer_init(&body->timer, poll_acknowledgements);
@@ -204,9 +213,11 @@ bool file_body_continue(struct exchange *exchange)
     struct transfer *transfer = transfer_of(exchange);
     uint64_t first = transfer->range.first += exchange_skip_body(exchange);
     uint64_t left = transfer->range.end - first;
-    bool may_splice = exchange->state != EXCHANGE_HANDLING && first >= transfer->body.splice_from &&
-                      left >= UNSPLICED_END + SPLICE_MIN;
+    bool may_splice = first >= transfer->body.splice_from && left >= UNSPLICED_END + SPLICE_MIN;
     struct connection *target = may_splice ? exchange_splice_target(exchange) : NULL;
+    // The headers need a part that is read. It ends with its page, so later parts fill their pipes.
+    if (target && exchange->state == EXCHANGE_HANDLING)
+        return start_read(exchange, first, PAGE_BYTES - (first % PAGE_BYTES), part_read);
     if (target && connection_is_sending(target))
         return true;
     uint32_t size = target ? splice_size(&transfer->body, target, left) : 0;

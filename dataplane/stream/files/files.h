@@ -5,6 +5,7 @@
 #include "dataplane/stream/exchange/handler.h"
 #include "dataplane/stream/files/copies.h"
 #include "dataplane/stream/files/gate.h"
+#include "dataplane/stream/files/pipes.h"
 
 extern const struct handler handler_files;
 // Checks the script that a request names, and then leaves the request to the backend.
@@ -21,6 +22,7 @@ struct file_readers {
     uint32_t in_flight, waiting; // operations
     uint32_t requests_max;
     struct file_copies copies;
+    struct file_pipes pipes;
 };
 
 // ERROR_NO_MEMORY.

@@ -14,6 +14,7 @@ enum error file_readers_init(struct file_readers *readers, struct transport *tra
     readers->transport = transport;
     readers->requests_max = count;
     file_copies_init(&readers->copies, transport);
+    file_pipes_init(&readers->pipes, transport);
     enum error error = pool_init(&readers->pool, count + ORPHANS_MIN, sizeof(struct file_reader));
     return error ? error : schedule_init(readers);
 }
@@ -21,13 +22,14 @@ enum error file_readers_init(struct file_readers *readers, struct transport *tra
 void file_readers_fini(struct file_readers *readers)
 {
     file_copies_fini(&readers->copies);
+    file_pipes_fini(&readers->pipes);
     if (!readers->pool.objects)
         return;
     for (uint32_t number = 1; number <= readers->pool.touched; number++) {
         struct file_reader *reader = pool_at(&readers->pool, number);
         fd_close(&reader->root_fd);
         fd_close(&reader->fd);
-        file_reader_close_pipe(reader);
+        file_pipe_close(&reader->pipe);
     }
     pool_fini(&readers->pool);
     gates_fini(&readers->gates);
@@ -65,7 +67,7 @@ static void destroy(struct file_reader *reader)
 {
     struct file_readers *readers = reader->readers;
     close_fd(reader, &reader->root_fd);
-    file_reader_close_pipe(reader);
+    file_reader_release_pipe(reader);
     if (reader->buffer)
         buffer_release(transport_buffers(readers->transport), reader->buffer);
     reader->buffer = NULL;
@@ -177,7 +179,8 @@ struct file_reader *file_reader_open(struct file_readers *readers, const struct 
     reader->owner = owner;
     reader->reads = reads;
     reader->leaves_root = name->leaves_root;
-    reader->root_fd = reader->fd = reader->pipe[0] = reader->pipe[1] = -1;
+    reader->root_fd = reader->fd = -1;
+    reader->pipe = FILE_PIPE_NONE;
     reader->how.flags = O_PATH | O_DIRECTORY | O_CLOEXEC;
     memcpy(reader->root, root, root_size);
     memcpy(reader->path, path, path_size);
@@ -208,27 +211,22 @@ bool file_reader_read(struct file_reader *reader, uint64_t offset, uint64_t size
 // pipe, the operation fails with EBADF.
 static void start_splicing(struct file_reader *reader)
 {
-    if (transport_descriptor_room(reader->readers->transport, DESCRIPTORS_ACCEPTED) > 1 &&
-        pipe2(reader->pipe, O_CLOEXEC) == 0 &&
-        fcntl(reader->pipe[1], F_SETPIPE_SZ, reader->read_size) < 0)
-        file_reader_close_pipe(reader);
-    count_descriptors(reader, reader->pipe[0] < 0 ? 1 : 3);
-    ring_splice(ring_of(reader), reader->fd, reader->read_offset, reader->pipe[1],
+    reader->pipe = file_pipes_acquire(&reader->readers->pipes, reader->read_size);
+    ring_splice(ring_of(reader), reader->fd, reader->read_offset, reader->pipe.write_fd,
                 reader->read_size, &reader->operation);
 }
 
 void file_reader_splice(struct file_reader *reader, uint64_t offset, uint32_t size)
 {
-    CHECK(!reader->busy && reader->pipe[0] < 0);
+    CHECK(!reader->busy && reader->pipe.read_fd < 0);
     reader->read_offset = offset;
     reader->read_size = size;
     schedule_begin(reader, start_splicing);
 }
 
-void file_reader_close_pipe(struct file_reader *reader)
+void file_reader_release_pipe(struct file_reader *reader)
 {
-    fd_close(&reader->pipe[0]);
-    fd_close(&reader->pipe[1]);
+    file_pipes_release(&reader->readers->pipes, &reader->pipe);
 }
 
 void file_reader_load(struct file_reader *reader, struct buffer *buffer)

@@ -23,8 +23,8 @@ struct file_reader {
     void *owner;
     struct buffer *buffer; // the data of the last read; one reference, or NULL
     int root_fd, fd;       // -1: not open
-    int pipe[2];           // open from the start of a splice until its owner has sent the bytes
-    int counted;           // descriptors in the transport's account
+    struct file_pipe pipe; // open from the start of a splice until its owner has sent the bytes
+    int counted;           // descriptors in the transport's account, without the pipe's
     uint8_t races;         // lookups that a concurrent rename has interrupted
     bool reads, leaves_root;
     bool busy;                                 // an operation waits or is in flight
@@ -50,10 +50,11 @@ struct file_reader *file_reader_open(struct file_readers *readers, const struct 
 // that buffer. Returns false if out of memory.
 bool file_reader_read(struct file_reader *reader, uint64_t offset, uint64_t size);
 
-// Starts to put up to `size` bytes into a new pipe, as references to the page cache. `done` reads
-// from `pipe[0]`, and calls file_reader_close_pipe(). It gets an error if there is no such pipe.
+// Starts to put up to `size` bytes into an empty pipe, as references to the page cache. `done`
+// reads from `pipe`, and calls file_reader_release_pipe(). It gets an error if there is no such
+// pipe.
 void file_reader_splice(struct file_reader *reader, uint64_t offset, uint32_t size);
-void file_reader_close_pipe(struct file_reader *reader);
+void file_reader_release_pipe(struct file_reader *reader);
 
 // Starts to read the whole file into `buffer`, of which the reader takes a reference of its own.
 void file_reader_load(struct file_reader *reader, struct buffer *buffer);

@@ -16,6 +16,7 @@ struct file_body {
     uint64_t spliced_end;          // the stream's `sent_bytes` after the last splice
     uint64_t splice_from;          // no splice starts before this offset
     uint64_t waits_since_ns;
+    bool has_drained;       // the end has waited for the socket to transmit everything
     bool is_distant;        // the round-trip time to the client matters
     uint32_t tail_crc;      // of the end of the file, as it was when the response began
     struct piece last_part; // waits while the file is checked; `buffer` is NULL otherwise

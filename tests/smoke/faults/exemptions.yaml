@@ -5,7 +5,7 @@ quiet:
     - transport/socket/socket_send.c send_directly
     - transport/socket/(splice|socket_splice|socket_zero_copy).c
     - files/probe.c
-    - files/reader.c start_splicing
+    - files/pipes.c
     - files/body.c send_last_part_if_intact
     - access_log.c open_file fcntl
     - ring.c ring_pin
