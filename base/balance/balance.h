@@ -77,12 +77,18 @@ struct balance_request {
     struct balance_cursor *cursor; // the worker's, of this pool
 };
 
+// A balancer's traits and functions. Other code tests the traits, and never which balancer it has.
 struct balancer_ops {
-    const char *name; // as in the configuration
-    bool by_hash;     // the hash alone decides: appliances agree, and few flows move
-    bool by_source;   // the hash is to be that of the client
-    bool by_load;     // what members carry decides
-    bool by_turn;     // each pick uses a turn of the cursor
+    const char *name;     // as in a pool's configuration
+    bool by_hash;         // the hash alone decides: appliances agree, and few flows move
+    bool by_source;       // the hash is to be that of the client
+    bool by_load;         // what members carry decides
+    bool by_latency;      // in a backend, the load is the expected latency, not the request count
+    bool by_turn;         // each pick uses a turn of the cursor
+    bool ignores_weights; // all weights above 0 are equal
+    bool has_standby;     // one server is active, and the others wait for its failure
+    bool has_table;       // `table_size` applies
+    uint8_t samples;      // the number of loads that a pick compares; 0: all
     // ERROR_INVALID: too many members; ERROR_NO_MEMORY. `members` is borrowed for the call.
     enum error (*create)(const struct balance_member *members, uint32_t count,
                          struct balance_params params, struct balancer **balancer);
@@ -115,6 +121,19 @@ extern const struct balancer_ops balance_two_choices;
 extern const struct balancer_ops balance_source_hash;
 extern const struct balancer_ops balance_ring;
 extern const struct balancer_ops balance_failover;
+extern const struct balancer_ops balance_active_server;
+
+// Returns true if a pool's balancer selects the same server for every packet of a connection.
+static inline bool balancer_is_stateless(const struct balancer_ops *ops)
+{
+    return ops->by_hash || ops->has_standby;
+}
+
+// Returns true if a backend's balancer compares the servers' requests in flight.
+static inline bool balancer_counts_requests(const struct balancer_ops *ops)
+{
+    return ops->by_load && !ops->by_latency;
+}
 
 static inline uint32_t balancer_pick(const struct balancer *balancer,
                                      const struct balance_request *request)

@@ -49,6 +49,8 @@ static void failover_destroy(struct balancer *balancer)
 
 const struct balancer_ops balance_failover = {
     .name = "failover",
+    .ignores_weights = true,
+    .has_standby = true,
     .create = failover_create,
     .pick = failover_pick,
     .pick_by_cost = failover_pick_by_cost,

@@ -316,6 +316,7 @@ static uint32_t maglev_pick_by_cost(const struct balancer *balancer,
 const struct balancer_ops balance_maglev = {
     .name = "maglev",
     .by_hash = true,
+    .has_table = true,
     .create = maglev_create,
     .pick = maglev_pick,
     .pick_by_cost = maglev_pick_by_cost,

@@ -28,7 +28,30 @@ static enum error round_robin_create(const struct balance_member *members, uint3
 const struct balancer_ops balance_round_robin = {
     .name = "round-robin",
     .by_turn = true,
+    .ignores_weights = true,
     .create = round_robin_create,
+    .pick = order_pick,
+    .pick_by_cost = order_pick_by_cost,
+    .destroy = order_destroy,
+};
+
+static enum error active_server_create(const struct balance_member *members, uint32_t count,
+                                       struct balance_params params, struct balancer **balancer)
+{
+    enum error error = round_robin_create(members, count, params, balancer);
+    if (!error)
+        (*balancer)->ops = &balance_active_server;
+    return error;
+}
+
+// A backend's failover. The proxy holds all servers but the active one, whose host name may have
+// several addresses.
+const struct balancer_ops balance_active_server = {
+    .name = "failover",
+    .by_turn = true,
+    .ignores_weights = true,
+    .has_standby = true,
+    .create = active_server_create,
     .pick = order_pick,
     .pick_by_cost = order_pick_by_cost,
     .destroy = order_destroy,

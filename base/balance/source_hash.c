@@ -48,6 +48,7 @@ const struct balancer_ops balance_source_hash = {
     .name = "source-hash",
     .by_hash = true,
     .by_source = true,
+    .has_table = true,
     .create = source_hash_create,
     .pick = source_hash_pick,
     .pick_by_cost = source_hash_pick_by_cost,

@@ -171,6 +171,8 @@ static uint32_t two_choices_pick_by_cost(const struct balancer *balancer,
 const struct balancer_ops balance_two_choices = {
     .name = "two-choices",
     .by_load = true,
+    .by_latency = true,
+    .samples = 2,
     .create = two_choices_create,
     .pick = two_choices_pick,
     .pick_by_cost = two_choices_pick_by_cost,

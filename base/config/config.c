@@ -32,7 +32,7 @@ const char *config_forward_text(enum config_forward forward)
     return schema_words_forward[forward];
 }
 
-const char *config_balancer_text(enum config_balancer balancer)
+const char *config_balancer_text(uint32_t balancer)
 {
     return schema_words_balancer[balancer];
 }
@@ -42,7 +42,7 @@ const char *config_bond_text(enum config_bond_mode mode)
     return schema_words_bond[mode];
 }
 
-const char *config_stream_balancer_text(enum config_stream_balancer balancer)
+const char *config_stream_balancer_text(uint32_t balancer)
 {
     return schema_words_stream_balancer[balancer];
 }

@@ -205,11 +205,11 @@ uint16_t config_pool_port(const struct config *config, uint32_t pool);
 
 // Texts of the enumerations as the file writes them.
 const char *config_forward_text(enum config_forward forward);
-const char *config_balancer_text(enum config_balancer balancer);
+const char *config_balancer_text(uint32_t balancer);
 const char *config_bond_text(enum config_bond_mode mode);
 const char *config_protocol_text(enum config_protocol protocol);
 const char *config_scheduling_text(enum config_scheduling scheduling);
 const char *config_syn_proxy_text(enum config_syn_proxy mode);
-const char *config_stream_balancer_text(enum config_stream_balancer balancer);
+const char *config_stream_balancer_text(uint32_t balancer);
 const char *config_stream_protocol_text(enum config_stream_protocol protocol);
 const char *config_client_address_text(enum config_client_address client_address);

@@ -1,9 +1,10 @@
-config_deps = [base_dep, fyaml_dep, jansson_dep, meson.get_compiler('c').find_library('m')]
+config_deps = [base_dep, balancers_dep, fyaml_dep, jansson_dep, meson.get_compiler('c').find_library('m')]
 config_lib = static_library('config',
   'anchors.c',
   'arena.c',
   'arp.c',
   'assemble.c',
+  'balancers.c',
   'causes.c',
   'child.c',
   'config.c',

@@ -24,7 +24,7 @@ static uint64_t pool_key(const struct config_pool *pool, bool v4)
     const struct config_affinity *affinity = &pool->affinity;
     if (affinity->timeout_ns > 0)
         return v4 ? 96 + affinity->prefix_ipv4 : affinity->prefix_ipv6;
-    return pool->balancer == CONFIG_BALANCER_SOURCE_HASH ? 128 : 0;
+    return config_pool_balancer(pool)->by_source ? 128 : 0;
 }
 
 enum error placement_model_of_pool(struct placement_model *model, const struct config *config,
@@ -50,8 +50,8 @@ enum error placement_model_of_pool(struct placement_model *model, const struct c
         else
             model->members[i].standing = placement_standing(pool, member);
     }
-    model->policy = config_balancer_is_stateless(pool->balancer) ? placement_pool_policy(pool)
-                                                                 : &balance_maglev;
+    const struct balancer_ops *policy = config_pool_balancer(pool);
+    model->policy = balancer_is_stateless(policy) ? policy : &balance_maglev;
     return ERROR_NONE;
 }
 
@@ -59,7 +59,7 @@ static uint64_t backend_key(const struct config_backend *backend, uint64_t seed)
 {
     const bool is_header = backend->hash_by == CONFIG_HASH_BY_HEADER;
     const bool is_named = is_header || backend->hash_by == CONFIG_HASH_BY_COOKIE;
-    uint64_t words[] = {seed, backend->hash_by, placement_backend_policy(backend)->by_hash};
+    uint64_t words[] = {seed, backend->hash_by, config_backend_balancer(backend)->by_hash};
     for (const char *at = backend->hash_name; is_named && at && *at; at++)
         words[1] = words[1] * 257 + (uint8_t)(is_header ? tolower((uint8_t)*at) : *at);
     return siphash13_words((struct siphash_key){0}, words, 3);
@@ -91,7 +91,7 @@ enum error placement_model_of_backend(struct placement_model *model, const struc
         model->servers[model->count] = server->address;
         model->members[model->count++] = placement_server(model->params, server, &address);
     }
-    const struct balancer_ops *policy = placement_backend_policy(backend);
+    const struct balancer_ops *policy = config_backend_balancer(backend);
     model->policy = policy->by_hash ? policy : &balance_maglev;
     return ERROR_NONE;
 }

@@ -100,7 +100,7 @@ static struct placement_move compare_models(struct placement_model *before,
 static void describe_pool(struct placement_move *move, const struct config_pool *old,
                           const struct config_pool *next)
 {
-    const bool by_client = old->balancer == CONFIG_BALANCER_SOURCE_HASH;
+    const bool by_client = config_pool_balancer(old)->by_source;
     char text[32];
     int size = snprintf(move->message, ERRBUF_SIZE,
                         "this change moves %s of the %s of pool `%s` to another server",
@@ -125,13 +125,13 @@ static void compare_pools(struct change *change, const struct config_vip *old_vi
 {
     const struct config_pool *old = &change->from->pools[old_vip->pool];
     const struct config_pool *next = &change->to->pools[next_vip->pool];
-    if (!old->stateless && !placement_pool_policy(old)->by_hash)
+    if (!old->stateless && !config_pool_balancer(old)->by_hash)
         return;
     struct placement_model before = {0}, after = {0};
     if (!placement_model_of_pool(&before, change->from, old_vip) &&
         !placement_model_of_pool(&after, change->to, next_vip)) {
         // Without a hash, a new flow may get any server.
-        after.key += !old->stateless && !config_balancer_is_stateless(next->balancer);
+        after.key += !old->stateless && !balancer_is_stateless(config_pool_balancer(next));
         struct placement_move move = {.share = 0};
         if (!is_same_model(&before, &after))
             move = compare_models(&before, &after, next->second_chance);
@@ -286,7 +286,7 @@ void placement_moves(const struct config *from, const struct config *to,
     compare_routes(&change, to, from);
     for (uint32_t i = 0, at = 0; i < from->backend_count; i++) {
         const struct config_backend *old = &from->backends[i];
-        if (!placement_backend_policy(old)->by_hash)
+        if (!config_backend_balancer(old)->by_hash)
             continue;
         const struct config_backend *next =
             find_named(to->backends, to->backend_count, sizeof(*next), old->name, &at);

@@ -6,36 +6,6 @@
 
 #include "base/hash/rendezvous.h"
 
-const struct balancer_ops *placement_pool_policy(const struct config_pool *pool)
-{
-    static const struct balancer_ops *const policies[] = {
-        [CONFIG_BALANCER_MAGLEV] = &balance_maglev,
-        [CONFIG_BALANCER_ROUND_ROBIN] = &balance_round_robin,
-        [CONFIG_BALANCER_WEIGHTED_ROUND_ROBIN] = &balance_weighted_round_robin,
-        [CONFIG_BALANCER_LEAST_CONNECTIONS] = &balance_least_connections,
-        [CONFIG_BALANCER_TWO_CHOICES] = &balance_two_choices,
-        [CONFIG_BALANCER_SOURCE_HASH] = &balance_source_hash,
-        [CONFIG_BALANCER_RING] = &balance_ring,
-        [CONFIG_BALANCER_FAILOVER] = &balance_failover,
-    };
-    return policies[pool->balancer];
-}
-
-const struct balancer_ops *placement_backend_policy(const struct config_backend *backend)
-{
-    static const struct balancer_ops *const policies[] = {
-        [CONFIG_STREAM_TWO_CHOICES] = &balance_two_choices,
-        [CONFIG_STREAM_LEAST_REQUESTS] = &balance_least_connections,
-        [CONFIG_STREAM_ROUND_ROBIN] = &balance_round_robin,
-        [CONFIG_STREAM_WEIGHTED_ROUND_ROBIN] = &balance_weighted_round_robin,
-        [CONFIG_STREAM_MAGLEV] = &balance_maglev,
-        [CONFIG_STREAM_RING] = &balance_ring,
-        // All servers but the active one are held. Its host name may have several addresses.
-        [CONFIG_STREAM_FAILOVER] = &balance_round_robin,
-    };
-    return policies[backend->balancer];
-}
-
 static bool is_legacy(const struct config *config)
 {
     return config_placement(config) == 1;

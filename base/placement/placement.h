@@ -3,11 +3,7 @@
 // with a new value of `x-placement` (docs/design/placement.md). Pure.
 #pragma once
 
-#include "base/balance/balance.h"
-#include "base/config/model/model.h"
-
-const struct balancer_ops *placement_pool_policy(const struct config_pool *pool);
-const struct balancer_ops *placement_backend_policy(const struct config_backend *backend);
+#include "base/config/balancers.h"
 
 struct balance_params placement_pool_params(const struct config *config,
                                             const struct config_pool *pool);

@@ -5,10 +5,10 @@
 
 static bool pool_moves(const struct config *config, const struct config_pool *pool, bool has_peers)
 {
-    if (pool->member_count < 2 || !placement_pool_policy(pool)->by_hash)
+    if (pool->member_count < 2 || !config_pool_balancer(pool)->by_hash)
         return false;
     // With a second chance, a connection that is older than the process never gets a flow.
-    if (pool->stateless || pool->second_chance > 0 || pool->balancer == CONFIG_BALANCER_SOURCE_HASH)
+    if (pool->stateless || pool->second_chance > 0 || config_pool_balancer(pool)->by_source)
         return true;
     // Without synchronization, a NAT connection cannot continue on another node anyway.
     return has_peers && (pool->affinity.timeout_ns > 0 || config->flow_sync.peer_count > 0 ||
@@ -48,7 +48,7 @@ static const char *find_moved(const struct config *config, const char **kind)
     *kind = "backend";
     for (uint32_t i = 0; i < config->backend_count; i++) {
         const struct config_backend *backend = &config->backends[i];
-        if (placement_backend_policy(backend)->by_hash && has_choice(backend))
+        if (config_backend_balancer(backend)->by_hash && has_choice(backend))
             return backend->name;
     }
     *kind = "route";

@@ -16,7 +16,7 @@ MEMBER = "member"
 ROOMS = {
     "base": (GROUND, 0),
     "base/balance": (GROUND, 1),
-    "base/config": (GROUND, 1),
+    "base/config": (GROUND, 1.5),
     "base/eviction": (GROUND, 1),
     "base/ipc": (GROUND, 1),
     "base/keys": (GROUND, 1),

@@ -216,24 +216,6 @@ static inline bool config_vip_is_wide(const struct config_vip *vip)
     return config_vip_has_range(vip) || vip->scheduling == CONFIG_SCHEDULING_PER_PACKET;
 }
 
-enum config_balancer {
-    CONFIG_BALANCER_MAGLEV,
-    CONFIG_BALANCER_ROUND_ROBIN,
-    CONFIG_BALANCER_WEIGHTED_ROUND_ROBIN,
-    CONFIG_BALANCER_LEAST_CONNECTIONS,
-    CONFIG_BALANCER_TWO_CHOICES,
-    CONFIG_BALANCER_SOURCE_HASH,
-    CONFIG_BALANCER_RING,
-    CONFIG_BALANCER_FAILOVER,
-};
-
-// Returns true if the balancer selects the same server for every packet of a connection.
-static inline bool config_balancer_is_stateless(enum config_balancer balancer)
-{
-    return balancer == CONFIG_BALANCER_MAGLEV || balancer == CONFIG_BALANCER_RING ||
-           balancer == CONFIG_BALANCER_SOURCE_HASH || balancer == CONFIG_BALANCER_FAILOVER;
-}
-
 // How a FullNAT member learns the client's address.
 enum config_client_address {
     CONFIG_CLIENT_ADDRESS_NONE,     // it sees the local address alone
@@ -285,7 +267,7 @@ enum config_reset {
 
 struct config_pool {
     char name[CONFIG_NAME_SIZE];
-    enum config_balancer balancer;
+    uint32_t balancer;   // see config_pool_balancer()
     uint32_t table_size; // entries of its Maglev table
     enum config_forward forward;
     enum config_client_address client_address;
@@ -392,16 +374,6 @@ struct config_server {
     uint32_t elected_by;  // index of a backend, or CONFIG_NONE
 };
 
-enum config_stream_balancer {
-    CONFIG_STREAM_TWO_CHOICES, // by latency and requests under way
-    CONFIG_STREAM_LEAST_REQUESTS,
-    CONFIG_STREAM_ROUND_ROBIN,
-    CONFIG_STREAM_WEIGHTED_ROUND_ROBIN,
-    CONFIG_STREAM_MAGLEV, // by `hash-by`
-    CONFIG_STREAM_RING,   // by `hash-by`
-    CONFIG_STREAM_FAILOVER,
-};
-
 // What requests are hashed by.
 enum config_hash_by {
     CONFIG_HASH_BY_ADDRESS, // of the client
@@ -484,7 +456,7 @@ struct config_backend {
     uint32_t server_count;
     uint32_t found_count; // of them, the last ones: by `discover`
     struct config_discover discover;
-    enum config_stream_balancer balancer;
+    uint32_t balancer;   // see config_backend_balancer()
     uint32_t table_size; // entries of its Maglev table
     enum config_hash_by hash_by;
     char *hash_name;              // of the header or cookie
@@ -514,12 +486,6 @@ struct config_backend {
     enum config_switch require_health;    // only servers that have passed their check are used
     enum config_reset reset_connections;
 };
-
-// Returns true if only one server or one priority group is active, and the others stand by.
-static inline bool config_backend_has_standby(const struct config_backend *backend)
-{
-    return backend->balancer == CONFIG_STREAM_FAILOVER || !backend->priority_overflow;
-}
 
 // A backend's share of a route.
 struct config_share {

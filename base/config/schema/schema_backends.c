@@ -3,9 +3,6 @@
 
 #define TEXT_MAX 255
 
-const char *const schema_words_stream_balancer[] = {
-    "two-choices", "least-requests", "round-robin", "weighted-round-robin",
-    "maglev",      "ring",           "failover",    NULL};
 static const char *const words_reset[] = {"never", "down", "down-or-removed",
                                           "down-removed-or-replaced", NULL};
 static const char *const words_server_protocol[] = {"http1",   "http2", "auto",

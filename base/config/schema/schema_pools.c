@@ -2,15 +2,6 @@
 #include "base/config/schema/schema_table_priv.h"
 #include "base/wire/gue.h"
 
-const char *const schema_words_balancer[] = {"maglev",
-                                             "round-robin",
-                                             "weighted-round-robin",
-                                             "least-connections",
-                                             "two-choices",
-                                             "source-hash",
-                                             "ring",
-                                             "failover",
-                                             NULL};
 const char *const schema_words_forward[] = {"nat", "direct",  "ipip",       "gre",
                                             "gue", "fullnat", "static-nat", NULL};
 const char *const schema_words_client_address[] = {"none", "proxy-v2", "toa", NULL};

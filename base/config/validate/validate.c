@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/config/balancers.h"
 #include "base/config/validate/warn_priv.h"
 #include "base/config/value_priv.h"
 #include "base/wire/gue.h"
@@ -391,9 +392,7 @@ static void check_balancer(struct reader *reader, const struct config_pool *pool
     if (validate_is_bad(reader, &pool->balancer))
         return;
     const char *name = config_balancer_text(pool->balancer);
-    bool by_weight =
-        pool->balancer != CONFIG_BALANCER_ROUND_ROBIN && pool->balancer != CONFIG_BALANCER_FAILOVER;
-    if (pool->slow_start_ns > 0 && !by_weight)
+    if (pool->slow_start_ns > 0 && config_pool_balancer(pool)->ignores_weights)
         complain(reader, validate_node_of(reader, &pool->slow_start_ns, pool),
                  "`slow-start` does not work with `balancer: %s`, which ignores weights\nremove "
                  "it, or use a weighted balancer such as `weighted-round-robin`",
@@ -430,7 +429,7 @@ static void check_second_chance(struct reader *reader, const struct config_pool 
     const struct tree_node *node = validate_node_of(reader, &pool->second_chance, pool);
     if (pool->forward != CONFIG_FORWARD_GUE && !validate_is_bad(reader, &pool->forward))
         complain(reader, node, "`second-chance` needs a GUE tunnel\nadd `forward: gue`");
-    if (pool->balancer != CONFIG_BALANCER_RING && !validate_is_bad(reader, &pool->balancer))
+    if (!validate_is_bad(reader, &pool->balancer) && !config_pool_balancer(pool)->rank)
         complain(reader, node, "`second-chance` needs the ring balancer\nadd `balancer: ring`");
     if (pool->affinity.timeout_ns > 0)
         complain(reader, node,

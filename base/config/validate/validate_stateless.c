@@ -1,4 +1,5 @@
 // Refuses the settings that need flows in a pool with `stateless: on`.
+#include "base/config/balancers.h"
 #include "base/config/features/rate_limits/rate_limits.h"
 #include "base/config/validate/validate_priv.h"
 
@@ -15,7 +16,7 @@ static void check_pool(struct reader *reader, const struct config_pool *pool)
     if (config_forward_two_way(pool->forward))
         refuse(reader, pool, "forward: ", config_forward_text(pool->forward),
                "use `direct`, `static-nat` or a tunnel");
-    if (!config_balancer_is_stateless(pool->balancer))
+    if (!balancer_is_stateless(config_pool_balancer(pool)))
         refuse(reader, pool, "balancer: ", config_balancer_text(pool->balancer),
                "use `maglev`, `ring`, `source-hash` or `failover`");
     if (pool->affinity.timeout_ns)

@@ -1,4 +1,5 @@
 // Checks VIPs with a port range or per-packet scheduling.
+#include "base/config/balancers.h"
 #include "base/config/features/rate_limits/rate_limits.h"
 #include "base/config/validate/validate_priv.h"
 
@@ -150,14 +151,13 @@ static void check_per_packet(struct reader *reader, const struct config_vip *vip
                  config_protocol_text(vip->protocol));
         return;
     }
-    const bool by_load = pool->balancer == CONFIG_BALANCER_LEAST_CONNECTIONS ||
-                         pool->balancer == CONFIG_BALANCER_TWO_CHOICES;
-    if (by_load || pool->balancer == CONFIG_BALANCER_SOURCE_HASH)
+    const struct balancer_ops *ops = config_pool_balancer(pool);
+    if (ops->by_load || ops->by_source)
         complain(reader, node,
                  "`balancer: %s` cannot spread packets, because it %s\ngive pool %s `balancer: "
                  "round-robin` or `maglev`, or remove `scheduling`",
                  config_balancer_text(pool->balancer),
-                 by_load ? "counts flows" : "keeps a client on one server", pool->name);
+                 ops->by_load ? "counts flows" : "keeps a client on one server", pool->name);
     if (pool->affinity.timeout_ns || pool->second_chance)
         complain(reader, node,
                  "`%s` of pool %s keeps packets on one server\nremove it, or remove `scheduling`",

@@ -1,4 +1,5 @@
 // Settings of the packet plane that have no effect.
+#include "base/config/balancers.h"
 #include "base/config/validate/warn_priv.h"
 
 static void check_node(struct reader *reader)
@@ -63,7 +64,7 @@ static void check_ports(struct reader *reader)
 // Weight 0 takes a server out of rotation with every balancer.
 static void check_weights(struct reader *reader, const struct config_pool *pool)
 {
-    if (pool->balancer != CONFIG_BALANCER_ROUND_ROBIN && pool->balancer != CONFIG_BALANCER_FAILOVER)
+    if (!config_pool_balancer(pool)->ignores_weights)
         return;
     uint16_t first = 0;
     for (uint32_t i = 0; i < pool->member_count - pool->found_count; i++) {
@@ -87,9 +88,9 @@ static void check_pool(struct reader *reader, const struct config_pool *pool, bo
         return;
     }
     check_weights(reader, pool);
-    warn_table_size(reader, pool, &pool->table_size,
-                    pool->balancer != CONFIG_BALANCER_RING &&
-                        pool->balancer != CONFIG_BALANCER_FAILOVER,
+    // Where a flow has no entry, a Maglev table stands in for a balancer that needs one.
+    const struct balancer_ops *ops = config_pool_balancer(pool);
+    warn_table_size(reader, pool, &pool->table_size, ops->has_table || !balancer_is_stateless(ops),
                     pool->member_count);
     if (pool->stateless)
         warn(reader, validate_node_of(reader, &pool->stateless, pool),
@@ -99,7 +100,7 @@ static void check_pool(struct reader *reader, const struct config_pool *pool, bo
                  : ", and some break whenever a server is drained, added, removed or changes its "
                    "health or weight, as in `slow-start`\nto keep them, set `second-chance` with "
                    "`forward: gue` and `balancer: ring`");
-    if (pool->balancer != CONFIG_BALANCER_FAILOVER)
+    if (!ops->has_standby)
         WARN_NO_EFFECT(reader, pool->failback, "with this balancer",
                        "remove it, or set `balancer: failover`");
     if (!has_v4_vip)

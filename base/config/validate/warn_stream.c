@@ -1,5 +1,6 @@
 // Settings of the stream plane and of the log that have no effect.
 
+#include "base/config/balancers.h"
 #include "base/config/model/listeners.h"
 #include "base/config/model/stream_cores.h"
 #include "base/config/validate/warn_priv.h"
@@ -90,11 +91,6 @@ static void check_tcp_backend(struct reader *reader, const struct config_backend
     WARN_NO_EFFECT(reader, backend->connections.idle_ns, reason, remedy);
 }
 
-static bool hashes(const struct config_backend *backend)
-{
-    return backend->balancer == CONFIG_STREAM_MAGLEV || backend->balancer == CONFIG_STREAM_RING;
-}
-
 static const char not_hashed[] = "unless `balancer` is `maglev` or `ring`";
 static const char use_hash[] = "set `balancer: maglev`, or remove it";
 
@@ -116,7 +112,7 @@ static void check_retries(struct reader *reader, const struct config_backend *ba
 static void check_http_backend(struct reader *reader, const struct config_backend *backend)
 {
     const struct config_server_connections *connections = &backend->connections;
-    if (!hashes(backend)) {
+    if (!config_backend_balancer(backend)->by_hash) {
         WARN_NO_EFFECT(reader, backend->hash_by, not_hashed, use_hash);
         WARN_NO_EFFECT(reader, backend->hash_name, not_hashed, use_hash);
     } else if (backend->hash_by != CONFIG_HASH_BY_HEADER &&
@@ -182,7 +178,7 @@ static void check_servers(struct reader *reader, const struct config_backend *ba
                  "not a valid IP address, so it is looked up as a host name\nwrite four numbers "
                  "from 0 to 255, without leading zeros");
         if (server->elected_by != CONFIG_NONE &&
-            (backend->balancer != CONFIG_STREAM_FAILOVER ||
+            (!config_backend_balancer(backend)->has_standby ||
              !reader->config->backends[server->elected_by].health.check))
             warn(reader, validate_node_of(reader, &server->elected_by, server),
                  "`elected-by` has no effect\nset `balancer: failover` here, and `health` in the "
@@ -191,8 +187,7 @@ static void check_servers(struct reader *reader, const struct config_backend *ba
         *first = *first ? *first : server->weight;
         weights_differ |= server->weight > 0 && server->weight != *first;
     }
-    if (weights_differ && (backend->balancer == CONFIG_STREAM_ROUND_ROBIN ||
-                           backend->balancer == CONFIG_STREAM_FAILOVER))
+    if (weights_differ && config_backend_balancer(backend)->ignores_weights)
         warn(reader, validate_node_of(reader, &backend->balancer, backend),
              "the servers' weights have no effect with this balancer\nremove the weights, or use "
              "`weighted-round-robin`");
@@ -208,12 +203,12 @@ static void check_backend(struct reader *reader, const struct config_backend *ba
              "`fallback`, or remove it");
     check_servers(reader, backend);
     warn_table_size(reader, backend, &backend->table_size,
-                    backend->balancer == CONFIG_STREAM_MAGLEV, backend->server_count);
+                    config_backend_balancer(backend)->has_table, backend->server_count);
     if ((use & (USED_FOR_HTTP | USED_FOR_TCP)) == USED_FOR_TCP)
         check_tcp_backend(reader, backend);
     else
         check_http_backend(reader, backend);
-    if (!hashes(backend))
+    if (!config_backend_balancer(backend)->by_hash)
         WARN_NO_EFFECT(reader, backend->hash_balance_factor, not_hashed, use_hash);
     if (backend->connections.host && strchr(backend->connections.host, '{'))
         warn(reader, validate_node_of(reader, &backend->connections.host, backend),

@@ -1,4 +1,5 @@
 // The key of the balancers' hash, where nobody wrote one of his own.
+#include "base/config/balancers.h"
 #include "base/log.h"
 #include "dataplane/daemon/daemon.h"
 
@@ -7,7 +8,7 @@ static bool spreads_by_known_seed(const struct config *config)
 {
     for (uint32_t i = 0; i < config->vip_count; i++) {
         const struct config_pool *pool = &config->pools[config->vips[i].pool];
-        if (pool->member_count > 1 && pool->balancer != CONFIG_BALANCER_FAILOVER)
+        if (pool->member_count > 1 && !config_pool_balancer(pool)->has_standby)
             return config->node.hash_seed == 0;
     }
     return false;

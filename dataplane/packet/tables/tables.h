@@ -89,7 +89,7 @@ struct tables_pool {
     uint32_t references; // of snapshots; main thread only
     uint32_t slot;
     char name[CONFIG_NAME_SIZE];
-    enum config_balancer policy;
+    const struct balancer_ops *policy;
     uint32_t second_chance; // members besides a flow's own that may know it
     enum config_forward forward;
     enum config_reset reset_connections;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/config/balancers.h"
 #include "base/containers/registry.h"
 #include "base/hash/crc32c.h"
 #include "base/os/clock.h"
@@ -200,7 +201,7 @@ static enum error compile_pool(struct compiler *compiler, const struct config_po
         return tables_out_of_memory(compiler);
     *result = pool;
     pool->references = 1;
-    pool->policy = from->balancer;
+    pool->policy = config_pool_balancer(from);
     pool->params = placement_pool_params(compiler->config, from);
     for (uint32_t i = 0; i < compiler->config->vip_count; i++)
         pool->has_vips |= &compiler->config->pools[compiler->config->vips[i].pool] == from;

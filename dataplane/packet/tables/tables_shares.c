@@ -80,7 +80,7 @@ static void look_at_members(const struct compiler *compiler, const struct config
 static bool group_panics(const struct config_pool *from, struct census group)
 {
     // A failover pool uses one member only, so panic would replace a healthy one with a dead one.
-    if (from->balancer == CONFIG_BALANCER_FAILOVER && group.up > 0)
+    if (config_pool_balancer(from)->has_standby && group.up > 0)
         return false;
     return balance_panics(group.up, group.enabled, from->panic);
 }
@@ -127,7 +127,7 @@ static uint32_t find_current(const struct compiler *compiler, const struct confi
 static uint32_t keep_current(const struct compiler *compiler, const struct config_pool *from,
                              const struct tables_pool *pool, const struct weighing *weighing)
 {
-    if (from->balancer != CONFIG_BALANCER_FAILOVER || from->failback)
+    if (!config_pool_balancer(from)->has_standby || from->failback)
         return BALANCE_NONE;
     uint32_t index = find_current(compiler, from, pool, weighing);
     if (index == BALANCE_NONE)
@@ -211,12 +211,12 @@ static struct tables_pool *unchanged_pool(const struct compiler *compiler, uint3
 // there is Maglev's table, by the same weights. Who is first in a failover has all of it.
 static enum error build_balancers(const struct config_pool *from, struct tables_pool *pool)
 {
-    enum error error = shared_balancer_acquire(placement_pool_policy(from), pool->weights,
+    enum error error = shared_balancer_acquire(config_pool_balancer(from), pool->weights,
                                                pool->member_count, pool->params, &pool->shared[0]);
     if (error)
         return error;
     pool->balancer = pool->shared[0]->balancer;
-    if (config_balancer_is_stateless(pool->policy) || !pool->has_vips)
+    if (balancer_is_stateless(pool->policy) || !pool->has_vips)
         return ERROR_NONE;
     error = shared_balancer_acquire(&balance_maglev, pool->weights, pool->member_count,
                                     pool->params, &pool->shared[1]);

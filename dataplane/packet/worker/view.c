@@ -226,7 +226,7 @@ const char *plane_current_server(const struct plane *plane, uint32_t index)
     const struct tables *tables = plane->tables;
     CHECK(index < tables->pool_count);
     const struct tables_pool *pool = tables->pools[index];
-    for (uint32_t i = 0; pool->policy == CONFIG_BALANCER_FAILOVER && i < pool->member_count; i++) {
+    for (uint32_t i = 0; pool->policy->has_standby && i < pool->member_count; i++) {
         if (tables->shares[pool->members[i]].current)
             return tables->members[pool->members[i]].name;
     }

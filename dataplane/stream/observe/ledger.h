@@ -7,6 +7,7 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 
+#include "base/config/balancers.h"
 #include "base/config/model/model.h"
 #include "dataplane/resilience/health.h"
 #include "dataplane/stream/observe/counters.h"
@@ -45,8 +46,8 @@ static inline bool active_server_excludes(struct active_server active,
 {
     if (active.slot == 0)
         return false;
-    return backend->balancer == CONFIG_STREAM_FAILOVER ? slot != active.slot
-                                                       : server->priority != active.priority;
+    return config_backend_balancer(backend)->has_standby ? slot != active.slot
+                                                         : server->priority != active.priority;
 }
 
 // The slots of one configuration, in its order.

@@ -70,7 +70,7 @@ static struct breaker_limits limits_of(const struct config_breaker *config, uint
 static void take_limits(struct backend *backend)
 {
     const struct config_backend *config = backend->config;
-    backend->by_hash = placement_backend_policy(config)->by_hash;
+    backend->by_hash = config_backend_balancer(config)->by_hash;
     backend->breaker = limits_of(&config->breaker, BREAKER_OPEN_FACTOR);
     backend->breaker_refused = limits_of(&config->breaker, BREAKER_OPEN_FACTOR_REFUSED);
     backend->breaker_hanging = backend->breaker;
@@ -134,10 +134,10 @@ static enum error create_group(struct backend *backend, uint32_t priority,
     }
     if (!error && group->count > 0) {
         backend->group_count++;
-        error = shared_balancer_acquire(placement_backend_policy(config), members, group->count,
+        error = shared_balancer_acquire(config_backend_balancer(config), members, group->count,
                                         params, &group->shared);
         group->balancer = error ? NULL : group->shared->balancer;
-        if (group->count == 1 || !placement_backend_policy(config)->by_turn)
+        if (group->count == 1 || !config_backend_balancer(config)->by_turn)
             group->turns.end = UINT64_MAX; // it never claims any
     } else {
         free(group->servers);
@@ -308,7 +308,8 @@ void backend_adopt(struct backend *backend)
 {
     const struct config_backend *config = backend->config;
     uint64_t unit = backend->has_totals ? LOAD_PLACE : 0;
-    if (config->balancer == CONFIG_STREAM_LEAST_REQUESTS || config->hash_balance_factor > 0)
+    if (balancer_counts_requests(config_backend_balancer(config)) ||
+        config->hash_balance_factor > 0)
         unit |= LOAD_OUTSTANDING;
     backend->cell->newest = backend;
     for (uint32_t i = 0; i < backend->server_count; i++) {

@@ -5,6 +5,7 @@
 // that some server could serve. If the servers of the best tier are at their limits, the request
 // waits for them instead of going to a worse tier, or to a priority group that has no share.
 #include "base/balance/costs.h"
+#include "base/config/balancers.h"
 #include "base/containers/link.h"
 #include "dataplane/balance/panic.h"
 #include "dataplane/resilience/defaults.h"
@@ -244,7 +245,8 @@ static bool keeps_affinity(const struct backend *backend)
 // `least-requests` looks at every server, and needs an estimate only of those that may be stalled.
 static bool needs_survey(const struct search *search, const struct server *server)
 {
-    return search->surveys && (server->backend->config->balancer != CONFIG_STREAM_LEAST_REQUESTS ||
+    const struct balancer_ops *ops = config_backend_balancer(server->backend->config);
+    return search->surveys && (!balancer_counts_requests(ops) ||
                                (node_outstanding(search, server) >= STALL_REQUESTS &&
                                 backend_may_survey(server->backend, search->now_ns)));
 }
@@ -271,10 +273,9 @@ static uint64_t cost_of(const struct balance_costs *base, uint32_t index)
         *costs->passed_over = true;
         return BALANCE_CLOSED;
     }
-    if (backend->config->balancer == CONFIG_STREAM_LEAST_REQUESTS)
-        return node_outstanding(search, server);
-    if (backend->config->balancer != CONFIG_STREAM_TWO_CHOICES)
-        return 0;
+    const struct balancer_ops *ops = config_backend_balancer(backend->config);
+    if (!ops->by_latency)
+        return ops->by_load ? node_outstanding(search, server) : 0;
     if (!search->idle && latency->outstanding == 0 && latency->failures < NOISE_FAILURES)
         search->idle = server;
     return latency_cost(latency, LATENCY_HALF_LIFE_NS, now_ns);

@@ -118,7 +118,7 @@ static void hold(struct server *server, struct active_server active, bool is_unc
                  bool is_down)
 {
     const struct config_backend *config = server->backend->config;
-    bool is_exclusive = config->balancer == CONFIG_STREAM_FAILOVER ||
+    bool is_exclusive = config_backend_balancer(config)->has_standby ||
                         config->reset_connections == CONFIG_RESET_DOWN_REMOVED_OR_REPLACED;
     server->is_standby = active_server_excludes(active, config, server->config, server->slot);
     server->is_barred = (server->is_standby && is_exclusive) ||

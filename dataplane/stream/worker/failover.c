@@ -67,7 +67,7 @@ static bool has_majority(const struct candidates *of, uint32_t backend)
 static struct active_server choose(const struct candidates *of, struct active_server current)
 {
     for (uint32_t i = 0;
-         of->backend->balancer == CONFIG_STREAM_FAILOVER && i < of->backend->server_count; i++) {
+         config_backend_balancer(of->backend)->has_standby && i < of->backend->server_count; i++) {
         const struct config_server *server = &of->backend->servers[i];
         if (server->elected_by != CONFIG_NONE && fitness_of(of, i) == FITNESS_UP &&
             has_majority(of, server->elected_by))

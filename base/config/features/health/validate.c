@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/bytes/hex.h"
+#include "base/config/balancers.h"
 #include "base/config/features/health/via_vip.h"
 #include "base/config/validate/validate_priv.h"
 

@@ -1,6 +1,7 @@
 // Checks `quic-lb` in listeners and VIPs, and the server IDs of members.
 #include <string.h>
 
+#include "base/config/balancers.h"
 #include "base/config/config.h"
 #include "base/config/features/quic_lb/quic_lb.h"
 #include "base/config/features/rate_limits/rate_limits.h"
@@ -83,7 +84,7 @@ static const char *find_stateful_key(const struct config_pool *pool)
         return "affinity";
     if (pool->second_chance)
         return "second-chance";
-    return config_balancer_is_stateless(pool->balancer) ? NULL : "balancer";
+    return balancer_is_stateless(config_pool_balancer(pool)) ? NULL : "balancer";
 }
 
 static void check_vip(struct reader *reader, const struct config_vip *vip)

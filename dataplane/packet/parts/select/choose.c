@@ -52,7 +52,7 @@ static bool goes_by_hash(const struct stage *stage, const struct newcomer *newco
 static bool may_survey(struct stage *stage, const struct tables_pool *pool)
 {
     const uint32_t workers = stage->tables->workers;
-    const uint32_t servers = pool->policy == CONFIG_BALANCER_TWO_CHOICES ? 2 : pool->member_count;
+    const uint32_t servers = pool->policy->samples ? pool->policy->samples : pool->member_count;
     return workers > 1 && budget_take(&stage->cursors[pool->slot].surveys,
                                       SURVEY_READS_PER_SECOND / (workers * servers),
                                       SURVEY_READS_BURST / (workers * servers), stage->now_ms);

@@ -1,3 +1,4 @@
+#include "base/config/balancers.h"
 #include "tests/test.h"
 
 #include <stdio.h>
@@ -53,7 +54,7 @@ static void fills_defaults(void **state)
     assert_string_equal(port->punt.interface, "");
 
     const struct config_pool *pool = &config->pools[0];
-    assert_int_equal(pool->balancer, CONFIG_BALANCER_MAGLEV);
+    assert_ptr_equal(config_pool_balancer(pool), &balance_maglev);
     assert_int_equal(pool->forward, CONFIG_FORWARD_NAT);
     assert_string_equal(pool->members[0].name, "10.0.0.2");
     assert_int_equal(pool->members[0].port, 0);
