@@ -1,6 +1,7 @@
 // Takes an order from its creation to the certificate (RFC 8555 sections 7.4 and 7.5). Each step
 // follows the status that the CA reports, so any node can continue an interrupted order.
 
+#include "base/backoff.h"
 #include "base/bytes/base64.h"
 #include "base/ipc/json_get.h"
 #include "base/os/clock.h"
@@ -48,7 +49,7 @@ static const json_t *poll_while(struct acme_job *job, const char *url, const cha
             return keep_response(job);
         if (waited_ms > POLL_TOTAL_MS || !acme_sleep(job, delay_ms))
             break;
-        step_ms = MIN(2 * step_ms, POLL_MAX_MS);
+        step_ms = backoff_next(POLL_FIRST_MS, POLL_MAX_MS, step_ms);
     }
     acme_fail_request(job, action);
     return NULL;

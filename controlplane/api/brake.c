@@ -1,5 +1,6 @@
 #include "controlplane/api/brake_priv.h"
 
+#include "base/backoff.h"
 #include "base/os/clock.h"
 
 static struct ip_address network_of(const struct ip_address *from)
@@ -29,9 +30,6 @@ void brake_press(struct brake *brake, const struct ip_address *from, uint64_t no
     if (!ip_equal(&place->from, &network) ||
         now_ns > place->until_ns + BRAKE_FORGET_MS * NANOSECONDS_PER_MILLISECOND)
         *place = (struct brake_place){.from = network};
-    uint64_t delay_ms = BRAKE_MOST_MS;
-    if (place->wrong < 6) // 50 ms << 6 is the most
-        delay_ms = (uint64_t)BRAKE_FIRST_MS << place->wrong;
-    place->wrong++;
+    uint64_t delay_ms = backoff_limit(BRAKE_FIRST_MS, BRAKE_MOST_MS, ++place->wrong);
     place->until_ns = now_ns + delay_ms * NANOSECONDS_PER_MILLISECOND;
 }

@@ -4,6 +4,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/backoff.h"
 #include "base/os/clock.h"
 
 #define RETRY_DELAY_MIN_NS (1ULL * NANOSECONDS_PER_SECOND)
@@ -25,9 +26,7 @@ struct retry {
 static inline void retry_schedule(struct retry *retry, enum retry_kind kind, uint64_t run,
                                   uint64_t now_ns)
 {
-    uint64_t delay_ns = retry->delay_ns ? 2 * retry->delay_ns : RETRY_DELAY_MIN_NS;
-    if (delay_ns > RETRY_DELAY_MAX_NS)
-        delay_ns = RETRY_DELAY_MAX_NS;
+    uint64_t delay_ns = backoff_next(RETRY_DELAY_MIN_NS, RETRY_DELAY_MAX_NS, retry->delay_ns);
     *retry =
         (struct retry){.kind = kind, .delay_ns = delay_ns, .due_ns = now_ns + delay_ns, .run = run};
 }

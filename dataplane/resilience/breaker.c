@@ -1,6 +1,6 @@
 #include "dataplane/resilience/breaker.h"
 
-#include "dataplane/resilience/backoff.h"
+#include "base/backoff.h"
 
 #define EXTRA_TRIAL_FACTOR_MAX 64u
 

@@ -1,6 +1,6 @@
 #include "dataplane/resilience/retry.h"
 
-#include "dataplane/resilience/backoff.h"
+#include "base/backoff.h"
 #include "dataplane/resilience/deadline.h"
 
 // Checks whether the request itself can be repeated.

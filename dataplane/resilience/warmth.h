@@ -9,9 +9,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/hash/random.h"
+#include "base/backoff.h"
 #include "base/os/clock.h"
-#include "dataplane/resilience/backoff.h"
 
 #define WARMTH_AT_ONCE  16u
 #define WARMTH_PAUSE_NS (10ull * NANOSECONDS_PER_MILLISECOND) // until what is missing is looked at

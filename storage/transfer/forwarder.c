@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/backoff.h"
 #include "base/config/model/log_rights.h"
 #include "base/log.h"
 #include "base/os/clock.h"
@@ -168,9 +169,7 @@ static void take(struct lane *lane, const struct store_read *read, uint64_t now_
 // Returns the time of the next attempt.
 static uint64_t back_off(struct forward_lane *own, uint64_t now_ms)
 {
-    own->backoff_ms = own->backoff_ms ? 2 * own->backoff_ms : BACKOFF_MIN_MS;
-    if (own->backoff_ms > BACKOFF_MAX_MS)
-        own->backoff_ms = BACKOFF_MAX_MS;
+    own->backoff_ms = (uint32_t)backoff_next(BACKOFF_MIN_MS, BACKOFF_MAX_MS, own->backoff_ms);
     return now_ms + own->backoff_ms;
 }
 

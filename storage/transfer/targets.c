@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "base/backoff.h"
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "storage/transfer/target_priv.h"
@@ -160,7 +161,7 @@ bool targets_collect(struct targets *targets, struct target_admin *admin,
         return false;
     target->pause_ms = check->result == CHECK_DESCRIBED
                            ? PAUSE_MAX_MS
-                           : MIN(MAX(2 * target->pause_ms, PAUSE_MIN_MS), PAUSE_MAX_MS);
+                           : (uint32_t)backoff_next(PAUSE_MIN_MS, PAUSE_MAX_MS, target->pause_ms);
     if (check->result == CHECK_ABSENT && check->creates && !target->is_ready)
         target->pause_ms = PAUSE_MIN_MS; // the first record may have the topic created
     target->due_ms = now_ms + target->pause_ms;

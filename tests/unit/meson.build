@@ -36,7 +36,7 @@ lossy_disk_dep = declare_dependency(sources: files('controlplane/cluster/lossy_d
 
 unit_tests = [
   {'dir': 'base', 'prefix': 'base_', 'deps': [base_dep],
-    'shared': ['error', 'log'],
+    'shared': ['backoff', 'error', 'log'],
     'threads': ['log']},
   {'dir': 'base/bytes', 'deps': [base_dep],
     'shared': ['byte_writer', 'byteorder', 'cursor', 'list_reader', 'nearest', 'utf8', 'varint']},
@@ -123,7 +123,7 @@ unit_tests = [
     'shared': ['algorithms', 'credit', 'table', 'threads'], 'threads': ['threads']},
   {'dir': 'dataplane/resilience', 'prefix': 'resilience_',
     'deps': [resilience_dep],
-    'shared': ['backoff', 'blame', 'breaker', 'budget', 'deadline', 'ejection', 'health', 'latency',
+    'shared': ['blame', 'breaker', 'budget', 'deadline', 'ejection', 'health', 'latency',
       'retry', 'waiting', 'warmth', 'window']},
   {'dir': 'dataplane/sync', 'prefix': 'sync_', 'deps': [sync_dep],
     'separate': ['link']},

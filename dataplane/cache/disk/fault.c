@@ -1,4 +1,5 @@
 // Takes the tier out of service when the disk fails or is slow, and brings it back.
+#include "base/backoff.h"
 #include "base/log.h"
 #include "dataplane/cache/disk/disk_priv.h"
 
@@ -45,10 +46,10 @@ static bool has_late_write(const struct cache_disk *disk)
 // A disk that fails again soon after a test stays out of service for twice as long.
 static void raise_alarm(struct cache_disk *disk)
 {
-    if (!disk->probe_delay_ns || disk->now_ns > disk->probe_ns + PROBE_DELAY_MAX_NS)
-        disk->probe_delay_ns = PROBE_DELAY_MIN_NS;
-    else if (disk->probe_delay_ns < PROBE_DELAY_MAX_NS)
-        disk->probe_delay_ns *= 2;
+    if (disk->now_ns > disk->probe_ns + PROBE_DELAY_MAX_NS)
+        disk->probe_delay_ns = 0;
+    disk->probe_delay_ns =
+        backoff_next(PROBE_DELAY_MIN_NS, PROBE_DELAY_MAX_NS, disk->probe_delay_ns);
     disk->probe_ns = disk->now_ns + disk->probe_delay_ns;
     disk->alarm = true;
     log_error("cache: the disk tier is out of service, using memory only",

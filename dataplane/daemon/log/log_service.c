@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 
+#include "base/backoff.h"
 #include "base/ipc/handover.h"
 #include "base/log.h"
 #include "base/number.h"
@@ -272,8 +273,8 @@ static void reopen_log(struct daemon *daemon, uint64_t now_ns)
     struct daemon_log_handover *handover = &daemon->log_handover;
     error_buffer errbuf;
     const bool is_repeated = now_ns - reopened_ns < 2 * REOPEN_DELAY_MAX_NS;
-    reopen_delay_ns = is_repeated ? min_u64(2 * reopen_delay_ns, REOPEN_DELAY_MAX_NS) : 0;
-    reopen_delay_ns = max_u64(reopen_delay_ns, REOPEN_DELAY_MIN_NS);
+    reopen_delay_ns =
+        backoff_next(REOPEN_DELAY_MIN_NS, REOPEN_DELAY_MAX_NS, is_repeated ? reopen_delay_ns : 0);
     reopened_ns = now_ns;
     if (!daemon->log) {
         handover->phase = LOG_HANDOVER_CLOSED;

@@ -3,6 +3,7 @@
 //
 // Further sweeps follow at growing intervals while an older generation is held, and whenever a
 // connection has something pending.
+#include "base/backoff.h"
 #include "base/containers/container.h"
 #include "base/log.h"
 #include "dataplane/stream/proxy/proxy_priv.h"
@@ -66,7 +67,7 @@ static void finish(struct proxy *proxy)
     sweep->follows_reload = false;
     if (proxy->generations->next)
         sweep_again_at(proxy, transport_now_ns(proxy->transport) + sweep->interval_ns);
-    sweep->interval_ns = min_u64(2 * sweep->interval_ns, INTERVAL_MAX_NS);
+    sweep->interval_ns = backoff_next(INTERVAL_MIN_NS, INTERVAL_MAX_NS, sweep->interval_ns);
     proxy_listeners_expire(proxy);
     if (sweep->next_ns != UINT64_MAX)
         timer_start(transport_timers(proxy->transport), &sweep->timer, sweep->next_ns);

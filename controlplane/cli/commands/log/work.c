@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/backoff.h"
 #include "base/containers/link.h"
 #include "base/ipc/json_get.h"
 #include "base/os/clock.h"
@@ -419,14 +420,6 @@ static enum cli_exit poll_group(struct worker *worker, int timeout_ms)
     return result;
 }
 
-static uint64_t backoff_ms(const struct worker *worker, uint64_t attempts)
-{
-    uint64_t delay_ms = options_number(worker->options, &option_backoff);
-    for (uint64_t i = 1; i < attempts && delay_ms < BACKOFF_MAX_MS; i++)
-        delay_ms *= 2;
-    return MIN(delay_ms, BACKOFF_MAX_MS);
-}
-
 static enum cli_exit finish_task(struct worker *worker, struct task *task,
                                  const struct dead_letter *letter)
 {
@@ -453,7 +446,8 @@ static enum cli_exit handle_failure(struct worker *worker, struct task *task, co
                                            .error = failure};
         return finish_task(worker, task, &letter);
     }
-    uint64_t delay_ms = backoff_ms(worker, task->attempts);
+    uint64_t delay_ms = backoff_limit(options_number(worker->options, &option_backoff),
+                                      BACKOFF_MAX_MS, task->attempts);
     fprintf(stderr, "retrying in %.1f s\n", (double)delay_ms / 1000);
     task->due_ns = clock_monotonic_ns() + delay_ms * NANOSECONDS_PER_MILLISECOND;
     set_paused(worker, task, true);

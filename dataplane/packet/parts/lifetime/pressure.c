@@ -3,6 +3,7 @@
 #include <netinet/in.h>
 #include <stdlib.h>
 
+#include "base/backoff.h"
 #include "dataplane/packet/parts/lifetime/lifetime.h"
 
 // A table that is nearly full may be full of what is over: so much of it is swept a period, of a
@@ -97,8 +98,8 @@ static void go_stateless(struct stage *stage, uint32_t slot)
     uint64_t since = stage->tables->services[slot].since;
     bool too_early = service->since == since && service->stay_ms > 0 &&
                      stage->now_ms - service->changed_ms < service->stay_ms;
-    service->stay_ms =
-        too_early ? RTE_MIN(2 * service->stay_ms, PRESSURE_STAY_MAX_MS) : PRESSURE_STAY_MS;
+    service->stay_ms = (uint32_t)backoff_next(PRESSURE_STAY_MS, PRESSURE_STAY_MAX_MS,
+                                              too_early ? service->stay_ms : 0);
     service->since = since;
     service->changed_ms = stage->now_ms;
     set_mode(stage, slot, PRESSURE_STATELESS);

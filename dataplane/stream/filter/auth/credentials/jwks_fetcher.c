@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/eventfd.h>
 
+#include "base/backoff.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "base/os/clock.h"
@@ -15,8 +16,8 @@
 #include "dataplane/stream/filter/auth/credentials/jwks_source_priv.h"
 
 #define TIMEOUT_MS         10000L
-#define CONNECT_TIMEOUT_MS 6000L // outlasts one lost DNS query
-#define BACKOFF_SHIFT_MAX  5U    // a failed fetch is repeated after 1 s, 2 s, and so on up to 32 s
+#define CONNECT_TIMEOUT_MS 6000L                         // outlasts one lost DNS query
+#define BACKOFF_MAX_NS     (32 * NANOSECONDS_PER_SECOND) // between failed fetches
 #define LOG_INTERVAL_NS    (60 * NANOSECONDS_PER_SECOND)
 #define RESTORE_NS         NANOSECONDS_PER_SECOND // below the time that a request waits for keys
 #define IDLE_NS            (3600 * NANOSECONDS_PER_SECOND)
@@ -229,11 +230,9 @@ static uint64_t due_ns(const struct subscription *subscription)
     if (jwks_source_is_fetching(source))
         return 0;
     uint64_t delay_ns = subscription->refresh_ns;
-    if (source->failures > 0) {
-        uint32_t shift = source->failures - 1;
-        uint64_t backoff_ns = NANOSECONDS_PER_SECOND << MIN(shift, BACKOFF_SHIFT_MAX);
-        delay_ns = MIN(backoff_ns, delay_ns);
-    }
+    if (source->failures > 0)
+        delay_ns = min_u64(delay_ns,
+                           backoff_limit(NANOSECONDS_PER_SECOND, BACKOFF_MAX_NS, source->failures));
     return source->fetched_ns + delay_ns;
 }
 

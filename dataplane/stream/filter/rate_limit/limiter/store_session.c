@@ -4,6 +4,7 @@
 // number once. Replies hold totals, which only ever raise a key's state. Neither a repeated request
 // nor a repeated reply can therefore count a unit twice.
 
+#include "base/backoff.h"
 #include "base/containers/mailbox.h"
 #include "base/hash/random.h"
 #include "base/log.h"
@@ -227,7 +228,7 @@ static void handle_failure(struct store_session *session, const char *error, uin
     stats_add(counter(session, LIMIT_STORE_ERRORS), 1);
     set_status(session, LIMIT_SYNC_DOWN, error);
     store_connection_close(&session->connection);
-    session->backoff_ns = min_u64((2 * session->backoff_ns) + BACKOFF_MIN_NS, BACKOFF_MAX_NS);
+    session->backoff_ns = backoff_next(BACKOFF_MIN_NS, BACKOFF_MAX_NS, session->backoff_ns);
     session->due_ns = now_ns + session->backoff_ns;
 }
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/backoff.h"
 #include "base/check.h"
 #include "base/containers/mailbox.h"
 #include "base/hash/random.h"
@@ -44,7 +45,7 @@ struct trace_exporter {
     uint64_t batch_spans; // 0: there is no batch
     uint64_t batch_ns;    // when the batch got its first span
     uint64_t send_ns;     // when the batch is sent, unless it fills up before
-    uint64_t backoff_ns;  // 0: the last export did not fail
+    uint64_t failures;    // consecutive failed exports
     uint32_t next_queue;
 
     uint32_t queue_count;
@@ -87,7 +88,7 @@ static bool take_record(struct trace_exporter *self, struct mailbox *mailbox, ui
         CHECK(mailbox_receive_many(mailbox, (uint8_t *)record + TRACE_MESSAGE_SIZE, rest) == rest);
     if (self->batch_spans == 0) {
         self->batch_ns = now_ns;
-        if (!self->backoff_ns)
+        if (!self->failures)
             self->send_ns = now_ns + BATCH_DELAY_NS;
     }
     memcpy(self->spans + self->batch_size, record->bytes, record->size);
@@ -119,9 +120,8 @@ static void end_batch(struct trace_exporter *self, uint64_t failed_spans)
 static void schedule_retry(struct trace_exporter *self, uint64_t retry_after_s)
 {
     uint64_t now_ns = clock_monotonic_ns();
-    self->backoff_ns =
-        self->backoff_ns ? MIN(2 * self->backoff_ns, BACKOFF_MAX_NS) : BACKOFF_MIN_NS;
-    uint64_t delay_ns = self->backoff_ns / 2 + random_below(&self->random, self->backoff_ns / 2);
+    uint64_t delay_ns =
+        backoff_half_jitter(BACKOFF_MIN_NS, BACKOFF_MAX_NS, ++self->failures, &self->random);
     uint64_t asked_ns = MIN(retry_after_s, RETRY_LIMIT_S) * NANOSECONDS_PER_SECOND;
     self->send_ns = now_ns + MAX(asked_ns, delay_ns);
     if (now_ns - self->batch_ns > RETRY_LIMIT_S * NANOSECONDS_PER_SECOND)
@@ -149,7 +149,7 @@ static enum export_verdict send_batch(struct trace_exporter *self)
     if (result.verdict == EXPORT_RETRY) {
         schedule_retry(self, result.retry_after_s);
     } else {
-        self->backoff_ns = 0;
+        self->failures = 0;
         end_batch(self, result.verdict == EXPORT_ACCEPTED ? result.rejected_spans : UINT64_MAX);
     }
     return result.verdict;
@@ -163,7 +163,7 @@ static void take_next_collector(struct trace_exporter *self)
         return;
     trace_collector_destroy(self->collector);
     self->collector = next;
-    self->backoff_ns = self->send_ns = 0;
+    self->failures = self->send_ns = 0;
 }
 
 static void flush(struct trace_exporter *self)
@@ -187,7 +187,7 @@ static void *run(void *argument)
         uint64_t now_ns = clock_monotonic_ns();
         fill_batch(self, now_ns);
         take_next_collector(self); // second: a collector is set before its first span is queued
-        bool full = self->batch_size >= BATCH_SIZE && !self->backoff_ns;
+        bool full = self->batch_size >= BATCH_SIZE && !self->failures;
         if (self->batch_spans > 0 && (full || now_ns >= self->send_ns))
             send_batch(self);
         else

@@ -1,4 +1,4 @@
-#include "dataplane/resilience/backoff.h"
+#include "base/backoff.h"
 
 #include "tests/test.h"
 
@@ -41,10 +41,21 @@ static void jitter_is_even_over_its_range(void **state)
     }
 }
 
+static void the_next_delay_follows_the_same_series(void **state)
+{
+    uint64_t delay = 0;
+    for (uint32_t failures = 1; failures < 70; failures++) {
+        delay = backoff_next(3, UINT64_MAX - 1, delay);
+        assert_int_equal(delay, backoff_limit(3, UINT64_MAX - 1, failures));
+    }
+    assert_int_equal(backoff_next(200, 100, 0), 100);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(doubles_up_to_its_limit),
+        cmocka_unit_test(the_next_delay_follows_the_same_series),
         cmocka_unit_test(jitter_is_even_over_its_range),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
