@@ -6,7 +6,6 @@
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/log.h"
@@ -28,20 +27,6 @@
 #define CONFIRM_MAX_NS ((uint64_t)NANOSECONDS_PER_SECOND)
 
 // ---- The files.
-
-// Updates the stamp of a file. Returns true if the file has changed.
-static bool restamp(const char *path, struct resolver_stamp *stamp)
-{
-    struct stat status = {.st_size = -1};
-    stat(path, &status);
-    const struct resolver_stamp now = {.inode = status.st_ino,
-                                       .size = status.st_size,
-                                       .changed_s = status.st_ctim.tv_sec,
-                                       .changed_ns = status.st_ctim.tv_nsec};
-    bool changed = memcmp(&now, stamp, sizeof(now)) != 0;
-    *stamp = now;
-    return changed;
-}
 
 static void cancel_queries(struct resolver_watch *watch)
 {
@@ -76,8 +61,8 @@ static const char *load_resolv_conf(struct resolver *resolver)
 // Returns true if a changed file was loaded. After an error, the next call tries again.
 static bool follow_resolv_conf(struct resolver *resolver)
 {
-    struct resolver_stamp stamp = resolver->resolv_conf;
-    if (!restamp(RESOLV_CONF, &stamp))
+    const struct file_stamp stamp = file_stamp_of_path(RESOLV_CONF);
+    if (file_stamp_equal(stamp, resolver->resolv_conf))
         return false;
     const char *error = load_resolv_conf(resolver);
     if (error && !resolver->load_failed)
@@ -94,8 +79,8 @@ static bool follow_resolv_conf(struct resolver *resolver)
 // Returns true if the text has changed. After an error, the previous one stays until the next call.
 static bool follow_hosts(struct resolver *resolver)
 {
-    struct resolver_stamp stamp = resolver->hosts;
-    if (!restamp(HOSTS, &stamp))
+    const struct file_stamp stamp = file_stamp_of_path(HOSTS);
+    if (file_stamp_equal(stamp, resolver->hosts))
         return false;
     char *text = file_read(HOSTS, &(size_t){0});
     if (!text && errno != ENOENT)
@@ -124,7 +109,7 @@ enum error resolver_create(struct resolver **resolver, char *errbuf, size_t errb
                              "cannot start the DNS resolver: out of memory");
     created->epoll_fd = shortage_check("create an epoll", epoll_create1(EPOLL_CLOEXEC));
     created->wake_fd = shortage_check("create an eventfd", eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
-    restamp(RESOLV_CONF, &created->resolv_conf);
+    created->resolv_conf = file_stamp_of_path(RESOLV_CONF);
     struct epoll_event event = {.events = EPOLLIN, .data = {.fd = created->wake_fd}};
     const char *error = epoll_ctl(created->epoll_fd, EPOLL_CTL_ADD, created->wake_fd, &event) == 0
                             ? load_resolv_conf(created)

@@ -2,6 +2,7 @@
 // handles SRV.
 #pragma once
 
+#include "base/os/file_stamp.h"
 #include "base/resolver/client.h"
 #include "base/resolver/resolver.h"
 
@@ -69,14 +70,6 @@ struct resolver_watch {
     char name[];
 };
 
-// Identifies the contents of a file without reading it.
-struct resolver_stamp {
-    uint64_t inode;
-    int64_t size;
-    int64_t changed_s;
-    int64_t changed_ns;
-};
-
 struct resolver {
     struct dns_client *client; // owned
     int epoll_fd;              // watches wake_fd and the sockets of c-ares
@@ -86,7 +79,7 @@ struct resolver {
     bool pending;      // a watch has changed since the last pass over all of them
     uint64_t pass_ns;  // time of the next pass otherwise
     uint64_t files_ns; // time of the next look at the files
-    struct resolver_stamp resolv_conf, hosts;
+    struct file_stamp resolv_conf, hosts;
     bool load_failed;  // of a changed resolv.conf
     char *search_text; // owned
     char *hosts_text;  // owned, or NULL

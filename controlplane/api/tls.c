@@ -4,12 +4,11 @@
 #include <gnutls/x509.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "base/os/file.h"
-#include "base/os/monitor_client.h"
+#include "base/os/file_stamp.h"
 #include "base/transport/tls/tls_chain.h"
 #include "controlplane/api/api.h"
 
@@ -23,9 +22,9 @@ struct tls_pair {
 };
 
 struct tls {
-    const char *paths[FILES];       // borrowed; certificate, key, clients' authority or NULL
-    struct timespec changed[FILES]; // as they were when `newest` was read
-    char *texts[FILES];             // owned
+    const char *paths[FILES];        // borrowed; certificate, key, clients' authority or NULL
+    struct file_stamp stamps[FILES]; // as they were when `newest` was read
+    char *texts[FILES];              // owned
     struct tls_pair *newest;
 };
 
@@ -75,16 +74,13 @@ static struct tls_pair *make_pair(char *const texts[FILES], const char *const pa
     return NULL;
 }
 
-// Whether the files are others than those that were read last; `changed` gets how they are.
-static bool have_changed(const struct tls *tls, struct timespec changed[FILES])
+// Whether the files are others than those that were read last; `stamps` gets how they are.
+static bool have_changed(const struct tls *tls, struct file_stamp stamps[FILES])
 {
     bool differ = false;
     for (size_t i = 0; i < FILES; i++) {
-        struct stat now;
-        changed[i] = (struct timespec){0};
-        if (tls->paths[i] && privileged_stat(tls->paths[i], &now) == 0)
-            changed[i] = now.st_ctim;
-        differ |= memcmp(&changed[i], &tls->changed[i], sizeof(changed[i])) != 0;
+        stamps[i] = tls->paths[i] ? file_stamp_of_path(tls->paths[i]) : (struct file_stamp){0};
+        differ |= !file_stamp_equal(stamps[i], tls->stamps[i]);
     }
     return differ;
 }
@@ -92,9 +88,9 @@ static bool have_changed(const struct tls *tls, struct timespec changed[FILES])
 static enum error read_files(struct tls *tls, char *why)
 {
     char *texts[FILES] = {NULL};
-    struct timespec changed[FILES];
+    struct file_stamp stamps[FILES];
     struct tls_pair *pair = NULL;
-    have_changed(tls, changed); // before they are read: what changes meanwhile is read again
+    have_changed(tls, stamps); // before they are read: what changes meanwhile is read again
     size_t i = 0;
     for (size_t size;
          i < FILES && (!tls->paths[i] || (texts[i] = file_read(tls->paths[i], &size)));)
@@ -112,7 +108,7 @@ static enum error read_files(struct tls *tls, char *why)
     if (!pair)
         return ERROR_INVALID;
     tls_chain_log_file(tls->paths[0], tls->paths[0]);
-    memcpy(tls->changed, changed, sizeof(changed));
+    memcpy(tls->stamps, stamps, sizeof(stamps));
     if (tls->newest)
         tls_end(tls->newest);
     tls->newest = pair;
@@ -159,9 +155,9 @@ const char *tls_key(const struct tls *tls)
 struct tls_pair *tls_begin(struct tls *tls, gnutls_session_t session)
 {
     static struct log_limit limit = LOG_LIMIT(1, 60ull * NANOSECONDS_PER_SECOND);
-    struct timespec changed[FILES];
+    struct file_stamp stamps[FILES];
     char why[ERRBUF_SIZE];
-    if (have_changed(tls, changed)) {
+    if (have_changed(tls, stamps)) {
         if (read_files(tls, why) == ERROR_NONE)
             log_info("API certificate reloaded", LOG_STRING("certificate", tls->paths[0]));
         else // one file may have come before the other

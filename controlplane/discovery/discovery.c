@@ -219,7 +219,7 @@ void discovery_retry_files(struct discovery *discovery)
             continue;
         source->heard = false;
         source->due_ns = 0;
-        source->read = (struct stat){.st_size = 0};
+        source->read = (struct file_stamp){0};
     }
     resolver_wake(discovery->resolver);
 }

@@ -4,7 +4,6 @@
 
 #include "base/os/clock.h"
 #include "base/os/file.h"
-#include "base/os/monitor_client.h"
 #include "controlplane/discovery/source_priv.h"
 
 #define POLL_NS       ((uint64_t)NANOSECONDS_PER_SECOND)
@@ -67,7 +66,7 @@ static void load(struct source *source, char *error)
     const char *path = source->where.file;
     size_t size = 0;
     // Reading a FIFO or a device could block the control plane.
-    if (!S_ISREG(source->read.st_mode) || source->read.st_size > CONFIG_BYTES_MAX) {
+    if (!S_ISREG(source->read.mode) || source->read.size > CONFIG_BYTES_MAX) {
         snprintf(error, DISCOVERY_WHY_SIZE, "%s: not a regular file of at most %u bytes", path,
                  CONFIG_BYTES_MAX);
         return;
@@ -89,23 +88,15 @@ static void load(struct source *source, char *error)
     free(text);
 }
 
-// The change time also covers permissions, and tools that restore the modification time.
-static bool is_same_file(const struct stat *a, const struct stat *b)
-{
-    return a->st_ino == b->st_ino && a->st_dev == b->st_dev && a->st_size == b->st_size &&
-           a->st_ctim.tv_sec == b->st_ctim.tv_sec && a->st_ctim.tv_nsec == b->st_ctim.tv_nsec;
-}
-
 // Returns true if the file has changed. Then `error` says why it cannot be used, or is empty.
 static bool reload(struct source *source, char *error)
 {
-    struct stat status = {.st_size = -1};
-    int failure = privileged_stat(source->where.file, &status) == 0 ? 0 : errno;
-    if (is_same_file(&status, &source->read))
+    const struct file_stamp stamp = file_stamp_of_path(source->where.file);
+    if (file_stamp_equal(stamp, source->read))
         return false;
-    source->read = status;
-    if (failure)
-        snprintf(error, DISCOVERY_WHY_SIZE, "%s: %s", source->where.file, strerror(failure));
+    source->read = stamp;
+    if (stamp.mode == 0)
+        snprintf(error, DISCOVERY_WHY_SIZE, "%s: %s", source->where.file, strerror(errno));
     else
         load(source, error);
     source->file_broken = error[0] != '\0';

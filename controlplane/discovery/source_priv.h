@@ -1,8 +1,7 @@
 // One place where members are looked for, for one pool or backend.
 #pragma once
 
-#include <sys/stat.h>
-
+#include "base/os/file_stamp.h"
 #include "base/resolver/resolver.h"
 #include "controlplane/discovery/discovery.h"
 #include "controlplane/discovery/merge.h"
@@ -18,7 +17,7 @@ struct source {
     uint64_t due_ns;              // next poll of a file; UINT64_MAX for DNS
     bool heard;                   // a list or a failure has been reported
     bool wanted;
-    struct stat read;              // of the file when it was last read
+    struct file_stamp read;        // of the file when it was last read
     struct config_listed *entries; // owned; the file's last valid contents
     struct resolver_watch **hosts; // owned; by entry, NULL for an IP address
     uint32_t entry_count;

@@ -7,6 +7,7 @@
 #include "base/config/files.h"
 #include "base/ipc/json_get.h"
 #include "base/ipc/json_set.h"
+#include "base/os/file_stamp.h"
 #include "base/os/monitor_client.h"
 #include "controlplane/store/store_priv.h"
 
@@ -19,14 +20,11 @@ struct listing {
     json_t *files;
 };
 
-// Returns NULL unless the path is a regular file.
+// Returns the stamp's bytes, only for json_equal(), or NULL unless the path is a regular file.
 static json_t *stamp_of(const char *path)
 {
-    struct stat status;
-    if (privileged_stat(path, &status) != 0 || !S_ISREG(status.st_mode))
-        return NULL;
-    return json_pack("[I, I, I, I]", (json_int_t)status.st_ino, (json_int_t)status.st_size,
-                     (json_int_t)status.st_ctim.tv_sec, (json_int_t)status.st_ctim.tv_nsec);
+    const struct file_stamp stamp = file_stamp_of_path(path);
+    return S_ISREG(stamp.mode) ? json_stringn_nocheck((const char *)&stamp, sizeof(stamp)) : NULL;
 }
 
 // Leaves `text` unchanged if the file cannot be read.

@@ -69,17 +69,6 @@ enum error block_list_parse(FILE *input, const char *name, struct prefix_set *se
     return reader.fault ? refuse(errbuf, name, reader.line, reader.fault) : ERROR_NONE;
 }
 
-static struct block_list_stamp stamp_of(const struct stat *status)
-{
-    return (struct block_list_stamp){
-        .device = status->st_dev,
-        .inode = status->st_ino,
-        .size = (uint64_t)status->st_size,
-        .changed_ns = ((uint64_t)status->st_ctim.tv_sec * NANOSECONDS_PER_SECOND) +
-                      (uint64_t)status->st_ctim.tv_nsec,
-    };
-}
-
 static enum error load_file(struct block_list_file *file, struct prefix_set *set, char *errbuf)
 {
     struct stat status;
@@ -93,8 +82,9 @@ static enum error load_file(struct block_list_file *file, struct prefix_set *set
             close(fd);
         return ERROR_SYSTEM;
     }
-    if (stamp_of(&status).changed_ns + SETTLED_NS < clock_realtime_ns())
-        file->stamp = stamp_of(&status);
+    const struct file_stamp stamp = file_stamp_of_stat(&status);
+    if (stamp.changed_ns + SETTLED_NS < clock_realtime_ns())
+        file->stamp = stamp;
     enum error error =
         S_ISREG(status.st_mode)
             ? block_list_parse(input, file->path, set, &file->entries, errbuf)
@@ -150,13 +140,9 @@ bool block_lists_are_current(const struct block_lists *lists, const struct confi
          memcmp(loaded->exempt, next->exempt, next->exempt_count * sizeof(*next->exempt)) != 0))
         return false;
     for (uint32_t i = 0; i < lists->file_count; i++) {
-        struct stat status;
         const struct block_list_file *file = &lists->files[i];
         if (strcmp(file->path, next->block_lists[i]) != 0 ||
-            privileged_stat(file->path, &status) != 0)
-            return false;
-        const struct block_list_stamp stamp = stamp_of(&status);
-        if (memcmp(&stamp, &file->stamp, sizeof(stamp)) != 0)
+            !file_stamp_equal(file->stamp, file_stamp_of_path(file->path)))
             return false;
     }
     return true;

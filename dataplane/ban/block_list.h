@@ -5,19 +5,15 @@
 #include <stdio.h>
 
 #include "base/config/model/model.h"
+#include "base/os/file_stamp.h"
 #include "dataplane/ban/prefix_set.h"
 
 #define BLOCK_LIST_ENTRIES_MAX 16000000U // of all lists together
 
-// Identifies the content of a file.
-struct block_list_stamp {
-    uint64_t device, inode, size, changed_ns;
-};
-
 struct block_list_file {
     const char *path; // borrowed from the configuration
     uint32_t entries;
-    struct block_list_stamp stamp;
+    struct file_stamp stamp;
 };
 
 struct block_lists {

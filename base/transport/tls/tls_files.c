@@ -10,6 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/os/file_stamp.h"
 #include "base/os/monitor_client.h"
 #include "base/transport/tls/tls_chain.h"
 #include "base/transport/tls/tls_priv.h"
@@ -441,19 +442,19 @@ static struct tls_trust *find_or_parse_trust(const struct pem *pem, const struct
 }
 
 // The system's store is a bundle file and a directory; either may be missing. It counts as changed
-// when the bundle's contents or the directory's modification time do.
+// when the bundle's contents or the directory's stamp do.
 static void digest_system_store(uint8_t digest[static SHA256_DIGEST_LENGTH])
 {
     const char *file = getenv(X509_get_default_cert_file_env());
     const char *directory = getenv(X509_get_default_cert_dir_env());
     struct pem pem = {.bytes = NULL};
-    struct stat status;
-    uint8_t state[SHA256_DIGEST_LENGTH + sizeof(status.st_mtim)] = {0};
+    const struct file_stamp stamp =
+        file_stamp_of_path(directory ? directory : X509_get_default_cert_dir());
+    uint8_t state[SHA256_DIGEST_LENGTH + sizeof(stamp)] = {0};
     if (!pem_read(file ? file : X509_get_default_cert_file(), &pem))
         SHA256(pem.bytes, pem.size, state);
     pem_fini(&pem);
-    if (stat(directory ? directory : X509_get_default_cert_dir(), &status) == 0)
-        memcpy(state + SHA256_DIGEST_LENGTH, &status.st_mtim, sizeof(status.st_mtim));
+    memcpy(state + SHA256_DIGEST_LENGTH, &stamp, sizeof(stamp));
     SHA256(state, sizeof(state), digest);
 }
 

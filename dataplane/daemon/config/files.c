@@ -6,6 +6,7 @@
 #include "base/config/files.h"
 #include "base/ipc/json_get.h"
 #include "base/os/file.h"
+#include "base/os/file_stamp.h"
 #include "base/os/monitor_client.h"
 #include "base/os/sandbox.h"
 
@@ -106,13 +107,10 @@ static void stamp_file(void *stamps, const struct config_file *file)
 {
     if (file->use != CONFIG_FILE_READ || file->of_controlplane)
         return;
-    struct stat status;
-    json_t *version =
-        privileged_stat(file->path, &status) == 0
-            ? json_sprintf("%ju %jd %jd.%ld", (uintmax_t)status.st_ino, (intmax_t)status.st_size,
-                           (intmax_t)status.st_ctim.tv_sec, status.st_ctim.tv_nsec)
-            : json_null();
-    json_object_set_new(stamps, file->path, version);
+    // The bytes are only compared, and never printed.
+    const struct file_stamp stamp = file_stamp_of_path(file->path);
+    json_object_set_new(stamps, file->path,
+                        json_stringn_nocheck((const char *)&stamp, sizeof(stamp)));
 }
 
 json_t *daemon_files_stamp(const struct config *config)

@@ -1,6 +1,7 @@
 #include "dataplane/stream/files/copies.h"
 
 #include <stdlib.h>
+#include <sys/sysmacros.h>
 
 #include "base/containers/link.h"
 #include "base/hash/random.h"
@@ -83,25 +84,16 @@ static bool has_name(const struct file_copy *copy, const struct file_name *name)
            strcmp(copy->name.path, name->path) == 0 && strcmp(copy->name.root, name->root) == 0;
 }
 
-static struct file_version version_of(const struct statx *status)
-{
-    return (struct file_version){status->stx_ino,           status->stx_size,
-                                 status->stx_mtime.tv_sec,  status->stx_ctime.tv_sec,
-                                 status->stx_mtime.tv_nsec, status->stx_ctime.tv_nsec,
-                                 status->stx_dev_major,     status->stx_dev_minor};
-}
-
 static bool has_version(const struct file_copy *copy, const struct statx *status)
 {
-    const struct file_version version = version_of(status);
-    return memcmp(&copy->version, &version, sizeof(version)) == 0;
+    return file_stamp_equal(copy->version, file_stamp_of_statx(status));
 }
 
 // Without a block device, the file system may be remote, and the kernel's caches out of date.
 static bool needs_opening(const struct file_copy *copy, uint64_t now_ns)
 {
     return !copy->is_loaded ||
-           (copy->version.device_major == 0 && now_ns >= copy->opened_ns + NANOSECONDS_PER_SECOND);
+           (major(copy->version.device) == 0 && now_ns >= copy->opened_ns + NANOSECONDS_PER_SECOND);
 }
 
 int file_copies_probe(struct file_copies *copies, const struct file_name *name, bool shares,
@@ -147,7 +139,7 @@ static struct file_copy *create(struct file_copies *copies, const struct file_na
         .lent = {.buffer = {.uses = 1, .kind = BUFFER_LENT},
                  .released = destroy,
                  .context = copies},
-        .version = version_of(status),
+        .version = file_stamp_of_statx(status),
         .created_ns = transport_now_ns(copies->transport),
         .bytes = (uint32_t)bytes,
         .name = {copy->texts, copy->texts + root_size, name->leaves_root},

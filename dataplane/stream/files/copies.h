@@ -5,6 +5,7 @@
 #pragma once
 
 #include "base/hash/siphash.h"
+#include "base/os/file_stamp.h"
 #include "base/transport/transport.h"
 #include "dataplane/stream/files/contents.h"
 #include "dataplane/stream/files/probe.h"
@@ -20,13 +21,6 @@ struct file_validators {
     char etag[FILE_ETAG_SIZE];
 };
 
-// It has no padding, and is compared as bytes.
-struct file_version {
-    uint64_t inode, size;
-    int64_t modified_s, changed_s;
-    uint32_t modified_ns, changed_ns, device_major, device_minor;
-};
-
 struct file_copy {
     struct buffer_lent lent;           // first; its references keep the copy alive
     struct file_copy *next, **at;      // in the list of all copies
@@ -40,8 +34,8 @@ struct file_copy {
     uint32_t requests;
     bool is_loaded;
     struct file_name name;
-    struct file_version version; // with `texts`, the key of the content
-    char texts[];                // of `name`
+    struct file_stamp version; // with `texts`, the key of the content
+    char texts[];              // of `name`
 };
 
 // The result of a probe, which the requests of one event-loop iteration share.
