@@ -86,21 +86,16 @@ static void tail_compared(void *owner, int32_t result)
         send_last_part(owner);
 }
 
-static bool is_same_time(struct statx_timestamp a, struct statx_timestamp b)
-{
-    return a.tv_sec == b.tv_sec && a.tv_nsec == b.tv_nsec;
-}
-
 // Every write sets ctime, so most files need no second read of their tail.
 static void send_last_part_if_intact(struct exchange *exchange)
 {
     const struct file_reader *reader = transfer_of(exchange)->reader;
-    const struct statx *before = &reader->status;
-    struct statx now;
-    bool is_same =
-        statx(reader->fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_BASIC_STATS, &now) == 0 &&
-        now.stx_size == before->stx_size && is_same_time(now.stx_mtime, before->stx_mtime);
-    if (is_same && is_same_time(now.stx_ctime, before->stx_ctime))
+    const struct file_stamp before = file_stamp_of_statx(&reader->status);
+    struct statx status = {0};
+    (void)statx(reader->fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_BASIC_STATS, &status);
+    const struct file_stamp now = file_stamp_of_statx(&status);
+    bool is_same = now.size == before.size && now.modified_ns == before.modified_ns;
+    if (file_stamp_equal(now, before))
         send_last_part(exchange);
     else if (!is_same && exchange->stream.route->files.abort_on_change == CONFIG_ON)
         fail_as_modified(exchange);
