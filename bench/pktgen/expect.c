@@ -146,7 +146,7 @@ void expect_frame(const struct expectation *expectation, const struct receiver *
     struct original original;
     if (wire_parse(frame, (uint32_t)frame.size, WIRE_KNOWN_IPV4_CHECKSUM_GOOD, &packet) !=
             DROP_NONE ||
-        (packet.kind != WIRE_IPV4 && packet.kind != WIRE_IPV6) ||
+        (packet.kind != WIRE_IPV4 && packet.kind != WIRE_IPV6) || receiver_is_icmp(&packet) ||
         !find_original(expectation->frames, receiver, frame.data, &packet, &original))
         return;
     const char *wrong = compare(expectation, frame.data, &packet, &original);

@@ -40,6 +40,7 @@ static void tell_trial(const struct profile *profile, uint64_t rate, const struc
     report_format_size(profile->size, size);
     fprintf(stderr, "size %s, %" PRIu64 "/s: lost %" PRIu64 " of %" PRIu64 ": %s\n", size, rate,
             result_lost(result), result->receiver.sent, verdicts[verdict]);
+    report_write_icmp(stderr, &result->receiver.icmp);
 }
 
 // Leaves the result of the last trial that passed. False: none did, or it was told to stop.

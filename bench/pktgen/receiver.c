@@ -1,6 +1,7 @@
 #include "bench/pktgen/receiver.h"
 
 #include "bench/pktgen/signature.h"
+#include "dataplane/packet/wire/icmp_error.h"
 
 struct receiver receiver_start(uint16_t trial)
 {
@@ -55,6 +56,22 @@ static bool is_neighbours(const struct wire_packet *packet)
             (packet->icmp_type == 135 || packet->icmp_type == 136));
 }
 
+bool receiver_is_icmp(const struct wire_packet *packet)
+{
+    return (packet->kind == WIRE_IPV4 && packet->protocol == IPPROTO_ICMP) ||
+           (packet->kind == WIRE_IPV6 && packet->protocol == IPPROTO_ICMPV6);
+}
+
+static void count_icmp_error(struct icmp_errors *errors, struct span frame,
+                             const struct wire_packet *packet)
+{
+    if (errors->count++ > 0)
+        return;
+    errors->sender = wire_source(frame.data, packet);
+    errors->type = packet->icmp_type;
+    errors->code = frame.data[packet->l4_offset + 1];
+}
+
 enum received receiver_take(struct receiver *receiver, struct span frame, uint64_t now,
                             struct wire_packet *packet)
 {
@@ -63,7 +80,11 @@ enum received receiver_take(struct receiver *receiver, struct span frame, uint64
         goto foreign;
     if (is_neighbours(packet))
         return RECEIVED_NEIGHBOUR;
-    if (packet->kind == WIRE_OTHER ||
+    if (icmp_error_is(packet)) {
+        count_icmp_error(&receiver->icmp, frame, packet);
+        return RECEIVED_ICMP_ERROR;
+    }
+    if (packet->kind == WIRE_OTHER || receiver_is_icmp(packet) ||
         !signature_read(span_of(frame.data, packet->end), &signature) ||
         signature.trial != receiver->trial || signature.cycles > now)
         goto foreign;

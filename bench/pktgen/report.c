@@ -137,6 +137,33 @@ static void write_damage(FILE *out, const struct damage *damage)
                 damage->first ? damage->first : "");
 }
 
+static const char *icmp_error_name(const struct icmp_errors *errors)
+{
+    const bool v4 = ip_is_v4(&errors->sender);
+    if (v4 ? errors->type == 3 && errors->code == 4 : errors->type == 2)
+        return "packet too big";
+    if (errors->type == (v4 ? 3 : 1))
+        return errors->code == (v4 ? 3 : 4) ? "port unreachable" : "destination unreachable";
+    return errors->type == (v4 ? 11 : 3) ? "time exceeded" : "parameter problem";
+}
+
+static void write_first_icmp_error(FILE *out, const struct icmp_errors *errors)
+{
+    char sender[IP_TEXT_SIZE];
+    ip_format(&errors->sender, sender);
+    fprintf(out, "%s (type %u, code %u) from %s", icmp_error_name(errors), errors->type,
+            errors->code, sender);
+}
+
+void report_write_icmp(FILE *out, const struct icmp_errors *errors)
+{
+    if (errors->count == 0)
+        return;
+    fprintf(out, "ICMP errors: %" PRIu64 ", the first: ", errors->count);
+    write_first_icmp_error(out, errors);
+    fputc('\n', out);
+}
+
 void report_write(FILE *out, const struct report *report)
 {
     const struct result *result = report->result;
@@ -148,6 +175,7 @@ void report_write(FILE *out, const struct report *report)
             rate(result, receiver->sent), receiver->received, rate(result, receiver->received),
             result_lost(result), receiver->reordered, receiver->duplicates, receiver->foreign);
     write_pattern(out, report);
+    report_write_icmp(out, &receiver->icmp);
     write_damage(out, report->damage);
     if (result->missed > 0)
         fprintf(out,
@@ -160,7 +188,8 @@ void report_write(FILE *out, const struct report *report)
     if (receiver->received > 0)
         write_latency(out, report);
     else if (receiver->sent > 0)
-        fputs("no packets received: check that --answer is a server of the device under test and "
+        fputs("no packets received: check --to and --port, check that --answer is a server of the "
+              "device under test and "
               "is reached through --rx, and check its drop counters (weirctl show drops)\n",
               out);
     if (report->search)
@@ -192,6 +221,7 @@ void report_write_table(FILE *out, const struct report *reports, uint32_t count)
                     microseconds(report,
                                  latency_quantile(&report->result->receiver.latency, columns[i])));
         fprintf(out, "  %s%s\n", limit_of(report), report->interrupted ? ", interrupted" : "");
+        report_write_icmp(out, &report->result->receiver.icmp);
         write_damage(out, report->damage);
     }
     fputs("GBIT/S includes preamble and inter-frame gap. Latencies are upper bounds in us.\n", out);
@@ -241,6 +271,10 @@ void report_write_json(FILE *out, const struct report *report)
             microseconds(report, latency_quantile(&result->turns, 0.99)),
             microseconds(report, result->turns.most));
     write_pattern_json(out, report);
+    fprintf(out, ", \"icmp_errors\": %" PRIu64 ", \"first_icmp_error\": \"", receiver->icmp.count);
+    if (receiver->icmp.count > 0)
+        write_first_icmp_error(out, &receiver->icmp);
+    fputc('"', out);
     if (report->damage)
         fprintf(out,
                 ", \"checked\": %" PRIu64 ", \"damaged\": %" PRIu64 ", \"first_damage\": \"%s\"",

@@ -37,6 +37,9 @@ struct report {
 // "1518", "imix".
 void report_format_size(uint16_t size, char *out);
 
+// Writes a line about the ICMP errors, if there were any.
+void report_write_icmp(FILE *out, const struct icmp_errors *errors);
+
 // The form of all is told in docs/reference/benchmarking.md.
 
 void report_write(FILE *out, const struct report *report);

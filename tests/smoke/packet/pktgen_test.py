@@ -115,6 +115,15 @@ class Generated(harness.SharedLabTest):
         self.assertLess(0, report["sent"])
         self.assertEqual(report["sent"], report["lost"])
 
+    def test_icmp_errors_are_not_forwarded_packets(self):
+        done = self.run_it("--port", "10", "--answer", MEMBER[4], "--rate", "20", "--seconds", "1",
+                           "--warm-up", "0")
+        report = json.loads(done.stdout)
+        self.assertEqual((1, 0), (done.returncode, report["received"]), report)
+        self.assertLess(0, report["icmp_errors"])
+        self.assertIn("port unreachable (type 3, code 3)", report["first_icmp_error"])
+        self.assertRegex(done.stderr, "no probe came back.*\nICMP errors: .* port unreachable")
+
     def test_ipv6_mixed_sizes_through_a_gateway(self):
         self.assert_comes_back("--size", "imix", "--gateway", address(1, 1, 6), version=6)
 

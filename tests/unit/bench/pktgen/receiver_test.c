@@ -1,8 +1,9 @@
 #include "bench/pktgen/receiver.h"
 
-#include "bench/pktgen/frames.h"
+#include "bench/pktgen/expect.h"
 #include "dataplane/packet/wire/neighbourhood.h"
 #include "tests/addresses.h"
+#include "tests/packet/frame.h"
 #include "tests/test.h"
 
 #define TRIAL 5
@@ -111,6 +112,46 @@ static void neighbours_are_not_foreign(void **state)
     }
 }
 
+static void a_quoted_packet_has_not_been_forwarded(void **state)
+{
+    static const struct {
+        const char *sender, *client;
+        uint8_t protocol, type, code;
+        enum received result;
+    } cases[] = {
+        {"10.1.2.3", "10.0.0.1", IPPROTO_ICMP, 3, 3, RECEIVED_ICMP_ERROR},
+        {"fd00::2", "fd00::1", IPPROTO_ICMPV6, 1, 4, RECEIVED_ICMP_ERROR},
+        {"10.1.2.3", "10.0.0.1", IPPROTO_ICMP, 5, 1, RECEIVED_FOREIGN}, // a redirect
+    };
+    uint8_t sent[FRAMES_SIZE_MAX];
+    const uint16_t size = frames_write(&frames, 0, TRIAL, 0, sent);
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct frame frame;
+        frame_build(&frame, &(struct frame_spec){.source = cases[i].sender,
+                                                 .destination = cases[i].client,
+                                                 .protocol = cases[i].protocol,
+                                                 .icmp_type = cases[i].type,
+                                                 .icmp_code = cases[i].code,
+                                                 .payload = sent + WIRE_ETHERNET_SIZE,
+                                                 .payload_size = size - WIRE_ETHERNET_SIZE});
+        const struct span bytes = span_of(frame.bytes, frame.size);
+        struct receiver receiver = start();
+        struct wire_packet packet;
+        assert_int_equal(receiver_take(&receiver, bytes, 1, &packet), cases[i].result);
+        assert_int_equal(receiver.received, 0);
+        const bool is_error = cases[i].result == RECEIVED_ICMP_ERROR;
+        assert_int_equal(receiver.icmp.count, is_error);
+        assert_int_equal(receiver.icmp.type, is_error ? cases[i].type : 0);
+        assert_int_equal(receiver.icmp.code, is_error ? cases[i].code : 0);
+
+        const struct expectation expectation = {
+            .mode = EXPECT_DIRECT, .frames = &frames, .destination_mac = frame_mac_ours};
+        struct damage damage = {.checked = 0};
+        expect_frame(&expectation, &receiver, bytes, &damage);
+        assert_int_equal(damage.checked, 0);
+    }
+}
+
 static void sequences_go_on_beyond_32_bits(void **state)
 {
     struct receiver receiver = start();
@@ -131,6 +172,7 @@ int main(void)
         cmocka_unit_test(a_late_packet_is_reordered_and_not_lost),
         cmocka_unit_test(packets_of_others_do_not_count),
         cmocka_unit_test(neighbours_are_not_foreign),
+        cmocka_unit_test(a_quoted_packet_has_not_been_forwarded),
         cmocka_unit_test(sequences_go_on_beyond_32_bits),
     };
     return cmocka_run_group_tests(tests, set_up, NULL);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/addresses.h"
 #include "tests/capture.h"
 #include "tests/test.h"
 
@@ -71,6 +72,32 @@ static void what_the_generator_could_not_do_is_said(void **state)
     assert_says(&result, NULL, "latency", false);
 }
 
+static void icmp_errors_are_named(void **state)
+{
+    static const struct {
+        const char *sender;
+        uint8_t type, code;
+        const char *text;
+    } cases[] = {
+        {"10.0.0.1", 3, 3,
+         "ICMP errors: 7, the first: port unreachable (type 3, code 3) from 10.0.0.1\n"},
+        {"10.0.0.1", 3, 4, "packet too big"},
+        {"10.0.0.1", 3, 1, "destination unreachable"},
+        {"10.0.0.1", 11, 0, "time exceeded"},
+        {"fd00::1", 1, 4, "port unreachable"},
+        {"fd00::1", 2, 0, "packet too big"},
+        {"fd00::1", 3, 0, "time exceeded"},
+        {"fd00::1", 4, 0, "parameter problem"},
+    };
+    struct result result = two_of_three();
+    assert_says(&result, NULL, "ICMP", false);
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        result.receiver.icmp =
+            (struct icmp_errors){7, address_of(cases[i].sender), cases[i].type, cases[i].code};
+        assert_says(&result, NULL, cases[i].text, true);
+    }
+}
+
 static void several_sizes_make_a_table(void **state)
 {
     const struct result result = two_of_three();
@@ -112,6 +139,7 @@ static void programs_are_told_the_histogram_too(void **state)
               "\"latency_us\": {\"min\": 1.000, \"mean\": 1.500, "
               "\"p50\": 1.007, \"p90\": 2.000, \"p99\": 2.000, \"p999\": 2.000, \"p9999\": 2.000, "
               "\"max\": 2.000}, \"turn_us\": {\"p99\": 0.500, \"max\": 0.500}, "
+              "\"icmp_errors\": 0, \"first_icmp_error\": \"\", "
               "\"latency_histogram_us\": [[1.007, 1], [2.015, 1]], "
               "\"throughput_per_second\": 14000, \"resolution_per_second\": 100, "
               "\"lost_per_million_tolerated\": 7, \"limit\": \"rate\"}\n");
@@ -144,6 +172,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(people_are_told_all_of_it),
         cmocka_unit_test(what_the_generator_could_not_do_is_said),
+        cmocka_unit_test(icmp_errors_are_named),
         cmocka_unit_test(several_sizes_make_a_table),
         cmocka_unit_test(programs_are_told_the_histogram_too),
         cmocka_unit_test(nothing_is_reported_as_nothing),
