@@ -17,6 +17,9 @@
 #define LINK_SECONDS    30 // 10GBASE-T can train for over ten
 #define LINK_POLLS      10 // per second
 
+#define PROBE_SECONDS 3
+#define PROBE_PAUSES  20 // per second
+
 // Above this rate, --expect checks a sample. The interval is prime, so that it meets every flow.
 #define CHECK_ALL_RATE 10000
 #define SAMPLE_EVERY   127
@@ -288,17 +291,15 @@ bool generator_prepare_links(const struct generator *generator)
     return wait_for_link(generator->tx, options->tx) && wait_for_link(generator->rx, options->rx);
 }
 
-static void ask_for_gateway(const struct generator *generator, const struct ip_address *sender)
+static void send_frame(const struct port *port, const uint8_t *frame, uint32_t size)
 {
-    const struct options *options = &generator->options;
-    struct rte_mbuf *mbuf = rte_pktmbuf_alloc(generator->tx->buffers);
+    struct rte_mbuf *mbuf = rte_pktmbuf_alloc(port->buffers);
     if (!mbuf)
         return;
-    uint32_t size = neighbourhood_request(rte_pktmbuf_mtod(mbuf, uint8_t *), &options->gateway,
-                                          NULL, sender, generator->tx->mac.addr_bytes);
+    memcpy(rte_pktmbuf_mtod(mbuf, uint8_t *), frame, size);
     mbuf->data_len = (uint16_t)size;
     mbuf->pkt_len = size;
-    if (transmit(generator->tx, &mbuf, 1) == 0)
+    if (transmit(port, &mbuf, 1) == 0)
         rte_pktmbuf_free(mbuf);
 }
 
@@ -311,11 +312,10 @@ bool generator_resolve(struct generator *generator)
     // A NIC may report a link before it, or a switch port, carries frames.
     int seconds = generator->tx->link_negotiates ? LINK_SECONDS : RESOLVE_SECONDS;
     for (int asked = 0; options->resolve && asked < seconds; asked++) {
-        // The gateway learns the server from this request, even if it has given up resolving it.
-        if (generator->tx == generator->rx && ip_is_unicast(&options->answer) &&
-            ip_same_version(&options->answer, &options->gateway))
-            ask_for_gateway(generator, &options->answer);
-        ask_for_gateway(generator, &options->profile.from);
+        uint8_t frame[NEIGHBOURHOOD_FRAME_MAX];
+        send_frame(generator->tx, frame,
+                   neighbourhood_request(frame, &options->gateway, NULL, &options->profile.from,
+                                         generator->tx->mac.addr_bytes));
         for (uint64_t end = rte_rdtsc() + hz; options->resolve && rte_rdtsc() < end;) {
             if (stopping)
                 return false;
@@ -330,4 +330,34 @@ bool generator_resolve(struct generator *generator)
             "weir-pktgen: no ARP or ND reply on %s for %s: use --gateway or --destination-mac\n",
             options->tx, text);
     return false;
+}
+
+static void receive_briefly(struct generator *generator, struct result *result)
+{
+    const uint64_t end = rte_rdtsc() + rte_get_tsc_hz() / PROBE_PAUSES;
+    while (rte_rdtsc() < end)
+        receive_all(generator, &result->receiver, &result->turns);
+}
+
+void generator_probe(struct generator *generator)
+{
+    const struct ip_address *server = &generator->options.answer;
+    struct result probes = {.receiver = receiver_start(++generator->trial)};
+    const uint64_t end = rte_rdtsc() + PROBE_SECONDS * rte_get_tsc_hz();
+    while (probes.receiver.received == 0 && rte_rdtsc() < end && !stopping) {
+        // The device learns the server from this, even if it has given up resolving it.
+        uint8_t frame[NEIGHBOURHOOD_FRAME_MAX];
+        if (ip_is_unicast(server))
+            send_frame(generator->rx, frame,
+                       neighbourhood_announce(frame, server, generator->rx->mac.addr_bytes));
+        receive_briefly(generator, &probes);
+        send_burst(generator, &probes.receiver, 1);
+        receive_briefly(generator, &probes);
+    }
+    generator->damage = (struct damage){.checked = 0};
+    if (probes.receiver.received > 0 || stopping)
+        return;
+    fprintf(stderr, "weir-pktgen: no probe came back within %d seconds; running anyway\n",
+            PROBE_SECONDS);
+    report_write_icmp(stderr, &probes.receiver.icmp);
 }

@@ -40,6 +40,10 @@ bool generator_prepare_links(const struct generator *generator);
 // said unless the generator was told to stop.
 bool generator_resolve(struct generator *generator);
 
+// Announces the server, and sends single packets until one comes back. After a few seconds without
+// one, it prints a warning and returns.
+void generator_probe(struct generator *generator);
+
 // Sends frames at `rate` packets a second for `seconds`, and waits for what is under way.
 struct result generator_run(struct generator *generator, uint64_t rate, uint32_t seconds);
 

@@ -147,6 +147,7 @@ static enum exit_code run(struct generator *generator)
         return generator_is_stopping() ? LOST : FAILED;
     memcpy(profile->source_mac, generator->tx->mac.addr_bytes, WIRE_MAC_SIZE);
     frames_init(&generator->frames, profile);
+    generator_probe(generator);
     generator->in_series = options->search || options->size_count > 1;
     if (generator->in_series)
         tell_duration(options);

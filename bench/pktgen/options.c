@@ -69,8 +69,8 @@ static const struct line {
      "accept only frames that have it",
      NULL},
     {ANSWER, "answer", "ADDRESS",
-     "server address for which to answer ARP and ND\n"
-     "requests on --rx",
+     "server address to announce on --rx, and for which to\n"
+     "answer ARP and ND requests there",
      NULL},
     {EXPECT, "expect", "MODE",
      "compare frames with what this mode must send to\n"

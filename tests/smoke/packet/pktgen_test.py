@@ -13,7 +13,6 @@ from plane import best_driver
 RATE = 500
 SECONDS = 1
 TOLERANCE = "100000"  # of a million: a tenth
-WARM_UP = 6  # seconds: a member that did not answer is asked for every five
 MEMBER = {4: address(2, 50), 6: address(2, 50, 6)}
 
 
@@ -79,9 +78,8 @@ class Generated(harness.SharedLabTest):
 
     def assert_comes_back(self, *more, version=4):
         code, report = self.generate("--rate", str(RATE), "--seconds", str(SECONDS), "--flows",
-                                     "100", "--answer", MEMBER[version], "--warm-up",
-                                     str(WARM_UP), "--tolerance", TOLERANCE, *more,
-                                     version=version)
+                                     "100", "--answer", MEMBER[version], "--tolerance",
+                                     TOLERANCE, *more, version=version)
         self.assertEqual(0, code, report)
         self.assertAlmostEqual(RATE * SECONDS, report["sent"], delta=RATE * SECONDS / 2)
         self.assertEqual(report["sent"], report["received"] + report["lost"])
@@ -114,6 +112,20 @@ class Generated(harness.SharedLabTest):
         self.assertEqual((1, 0), (code, report["received"]), report)
         self.assertLess(0, report["sent"])
         self.assertEqual(report["sent"], report["lost"])
+
+    def test_the_first_trial_reaches_a_server_that_weir_has_given_up(self):
+        self.addCleanup(self.appliance.reload, self.config)
+        for index, version in enumerate((4, 6)):
+            server = address(2, 52, version)
+            config = copy.deepcopy(self.config)
+            config["pools"][index]["members"] = [{"name": "late", "address": server}]
+            self.appliance.reload(config)
+            harness.wait_until(lambda: self.appliance.members(f"sink{version}")["late"]["next_hop"]
+                               == "failed", 20, "Weir to give up")
+            done = self.run_it("--answer", server, "--rate", "50", "--seconds", "1", "--warm-up",
+                               "0", version=version, host=62)
+            self.assertEqual(0, done.returncode, done.stdout)
+            self.assertNotIn("no probe", done.stderr)
 
     def test_icmp_errors_are_not_forwarded_packets(self):
         done = self.run_it("--port", "10", "--answer", MEMBER[4], "--rate", "20", "--seconds", "1",
