@@ -89,7 +89,8 @@ static void forward(const struct expectation *expectation, const struct layout *
     const size_t size = layout->address_size;
     const size_t checksum = expectation->frames->l4_checksum - (size_t)WIRE_ETHERNET_SIZE;
     want[layout->ttl]--;
-    memcpy(want + checksum, ip + checksum, 2);
+    if (expectation->frames->pattern != PATTERN_FRAGMENTS)
+        memcpy(want + checksum, ip + checksum, 2);
     if (layout == &ipv4)
         memcpy(want + IPV4_CHECKSUM, ip + IPV4_CHECKSUM, 2);
     if (original->is_reply)
@@ -136,7 +137,8 @@ static const char *compare(const struct expectation *expectation, const uint8_t 
     }
     if (!has_header_checksum(layout, ip))
         return "IP checksum";
-    return has_l4_checksum(layout, ip, size) ? NULL : "TCP or UDP checksum";
+    const bool has_checksum = expectation->frames->pattern != PATTERN_FRAGMENTS;
+    return !has_checksum || has_l4_checksum(layout, ip, size) ? NULL : "TCP or UDP checksum";
 }
 
 void expect_frame(const struct expectation *expectation, const struct receiver *receiver,

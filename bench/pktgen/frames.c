@@ -41,8 +41,9 @@ double frames_wire_bits(const struct profile *profile)
 
 uint32_t frames_sources(const struct profile *profile)
 {
-    return profile->pattern == PATTERN_FLOWS ? (profile->flows - 1) / FRAMES_FLOWS_A_SOURCE + 1
-                                             : profile->flows;
+    return pattern_counts_sources(profile->pattern)
+               ? profile->flows
+               : (profile->flows - 1) / FRAMES_FLOWS_A_SOURCE + 1;
 }
 
 bool frames_are_from(const struct profile *profile, const struct ip_address *address)
@@ -72,7 +73,7 @@ static void fill(const struct frames *frames, struct frame_template *template,
     store_be16(l4 + 2, profile->port);
     if (profile->syn) {
         l4[TCP_DATA_OFFSET] = (WIRE_TCP_SIZE / 4) << 4;
-        l4[TCP_FLAGS] = WIRE_TCP_SYN;
+        l4[TCP_FLAGS] = profile->pattern == PATTERN_SEGMENTS ? WIRE_TCP_ACK : WIRE_TCP_SYN;
         store_be16(l4 + TCP_WINDOW, 0xffff);
     } else {
         store_be16(l4 + UDP_LENGTH, l4_size);
@@ -139,11 +140,30 @@ static struct sender sender_of(const struct frames *frames, uint64_t sequence, u
         return (struct sender){
             (uint32_t)(sequence % frames->flows),
             (uint32_t)((sequence / frames->flows + trial * 24631u) % FRAMES_FLOWS_A_SOURCE)};
+    case PATTERN_FRAGMENTS:
+        sequence /= 2;
+        break;
     case PATTERN_FLOWS:
+    case PATTERN_SEGMENTS:
         break;
     }
     uint32_t flow = (uint32_t)(sequence % frames->flows);
     return (struct sender){flow / FRAMES_FLOWS_A_SOURCE, flow % FRAMES_FLOWS_A_SOURCE};
+}
+
+// Turns a whole datagram into one of two fragments of the same size. Each has its own signature, so
+// the receiver reassembles nothing. A UDP checksum would span both signatures, so there is none.
+static void make_fragment(uint8_t *frame, uint16_t size, uint64_t sequence, uint16_t trial)
+{
+    uint8_t *ip = frame + IP, *udp = ip + WIRE_IPV4_SIZE;
+    const uint16_t half = (uint16_t)(size - IP - WIRE_IPV4_SIZE);
+    store_be16(ip + IPV4_ID, (uint16_t)frames_isn(sequence / 2, trial));
+    store_be16(ip + IPV4_FRAGMENT, sequence % 2 ? half / 8 : IPV4_MORE_FRAGMENTS);
+    store_be16(ip + IPV4_CHECKSUM, 0);
+    checksum_store(ip + IPV4_CHECKSUM,
+                   checksum_finish(checksum_add(0, span_of(ip, WIRE_IPV4_SIZE))));
+    store_be16(udp + UDP_LENGTH, (uint16_t)(2 * half));
+    store_be16(udp + UDP_CHECKSUM, 0);
 }
 
 uint16_t frames_write(const struct frames *frames, uint64_t sequence, uint16_t trial,
@@ -167,11 +187,17 @@ uint16_t frames_write(const struct frames *frames, uint64_t sequence, uint16_t t
     if (frames->v4)
         change_checksum(out + IP + IPV4_CHECKSUM, address);
     uint64_t rest = checksum_difference(address, before + l4, out + l4, 2);
-    if (pattern_expects_replies(frames->pattern)) {
-        store_be32(out + l4 + TCP_SEQUENCE, frames_isn(sequence, trial));
+    if (pattern_expects_replies(frames->pattern) || frames->pattern == PATTERN_SEGMENTS) {
+        const uint64_t offset =
+            frames->pattern == PATTERN_SEGMENTS
+                ? sequence / frames->flows * (template->size - l4 - WIRE_TCP_SIZE)
+                : sequence;
+        store_be32(out + l4 + TCP_SEQUENCE, frames_isn(offset, trial));
         rest = checksum_difference(rest, before + l4 + TCP_SEQUENCE, out + l4 + TCP_SEQUENCE, 4);
     }
     rest = checksum_difference(rest, before + tail, out + tail, SIGNATURE_SIZE);
     change_checksum(out + frames->l4_checksum, rest);
+    if (frames->pattern == PATTERN_FRAGMENTS)
+        make_fragment(out, template->size, sequence, trial);
     return template->size;
 }

@@ -15,13 +15,22 @@
 #define FRAMES_FLOWS_MAX      (1u << 24)
 #define FRAMES_FLOWS_A_SOURCE 64512u // source ports 1024 to 65535; then the next address
 
-// How packets are spread over sources. Except with PATTERN_FLOWS, `flows` counts source addresses.
+// How packets are spread over sources.
 enum pattern {
     PATTERN_FLOWS,        // the flows in turn
     PATTERN_SYN_FLOOD,    // SYNs from random sources and ports
     PATTERN_HEAVY_SENDER, // even sequences from the first source, odd ones from the others in turn
     PATTERN_HANDSHAKES,   // SYNs from the sources in turn, whose handshakes are completed
+    PATTERN_SEGMENTS,     // the flows in turn, each with consecutive TCP data segments
+    PATTERN_FRAGMENTS,    // the flows in turn; each two sequences are the halves of a UDP datagram
 };
+
+// Returns true if the pattern's `flows` counts source addresses.
+static inline bool pattern_counts_sources(enum pattern pattern)
+{
+    return pattern == PATTERN_SYN_FLOOD || pattern == PATTERN_HEAVY_SENDER ||
+           pattern == PATTERN_HANDSHAKES;
+}
 
 struct profile {
     struct ip_address from; // of the first flow
@@ -32,7 +41,7 @@ struct profile {
     uint32_t flows;
     uint16_t size; // bytes, even, with FCS, or FRAMES_IMIX
     uint16_t vlan; // 0: untagged. The tag is added when a frame is sent, on top of `size`.
-    bool syn;      // TCP SYN instead of UDP
+    bool syn;      // TCP instead of UDP: SYNs, except with PATTERN_SEGMENTS
     enum pattern pattern;
 };
 

@@ -351,7 +351,8 @@ void generator_probe(struct generator *generator)
             send_frame(generator->rx, frame,
                        neighbourhood_announce(frame, server, generator->rx->mac.addr_bytes));
         receive_briefly(generator, &probes);
-        send_burst(generator, &probes.receiver, 1);
+        send_burst(generator, &probes.receiver,
+                   generator->frames.pattern == PATTERN_FRAGMENTS ? 2 : 1);
         receive_briefly(generator, &probes);
     }
     generator->damage = (struct damage){.checked = 0};

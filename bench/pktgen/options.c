@@ -40,6 +40,8 @@ enum {
 // As a size: the least that holds headers and signature, which is known when all options are.
 #define LEAST 1
 
+#define FRAGMENT_SIZE_MIN 70 // the data of a first fragment is a multiple of 8 bytes
+
 // RFC 2544 section 9.1. The first is the least, 64 unless headers need more.
 static const uint16_t rfc2544_sizes[] = {LEAST, 128, 256, 512, 1024, 1280, 1518};
 
@@ -94,8 +96,11 @@ static const struct line {
      "traffic from --flows source addresses:\n"
      "syn-flood: SYNs from random addresses and ports\n"
      "heavy-sender: the first address sends half\n"
-     "handshakes: complete and reset TCP connections",
-     "syn-flood heavy-sender handshakes"},
+     "handshakes: complete and reset TCP connections\n"
+     "or of --flows flows:\n"
+     "segments: TCP data, without a handshake\n"
+     "fragments: UDP over IPv4, two frames per datagram",
+     "syn-flood heavy-sender handshakes segments fragments"},
     {RATE, "rate", "N|max",
      "total rate in packets per second (500, 10k, 14.88M) or\n"
      "bits per second on the link (500Mbit, 10Gbit)\n"
@@ -286,8 +291,13 @@ static void read_pattern(struct profile *profile, char *why)
         profile->pattern = PATTERN_HEAVY_SENDER;
     else if (strcmp(optarg, "handshakes") == 0)
         profile->pattern = PATTERN_HANDSHAKES;
+    else if (strcmp(optarg, "segments") == 0)
+        profile->pattern = PATTERN_SEGMENTS;
+    else if (strcmp(optarg, "fragments") == 0)
+        profile->pattern = PATTERN_FRAGMENTS;
     else
-        snprintf(why, OPTIONS_WHY_SIZE, "--profile takes syn-flood, heavy-sender or handshakes");
+        snprintf(why, OPTIONS_WHY_SIZE,
+                 "--profile takes syn-flood, heavy-sender, handshakes, segments or fragments");
 }
 
 static enum expect_mode read_mode(char *why)
@@ -442,9 +452,12 @@ static void check_last_source(const struct profile *profile, char *why)
 static void check_pattern(struct options *options, char *why)
 {
     struct profile *profile = &options->profile;
-    if (profile->pattern == PATTERN_FLOWS)
+    profile->syn |=
+        pattern_expects_replies(profile->pattern) || profile->pattern == PATTERN_SEGMENTS;
+    if (profile->pattern == PATTERN_FRAGMENTS && (profile->syn || !ip_is_v4(&profile->from)))
+        snprintf(why, OPTIONS_WHY_SIZE, "--profile fragments needs IPv4 addresses, and no --syn");
+    if (!pattern_counts_sources(profile->pattern))
         return;
-    profile->syn |= pattern_expects_replies(profile->pattern);
     if (profile->flows < 2 && profile->pattern != PATTERN_HANDSHAKES)
         snprintf(why, OPTIONS_WHY_SIZE,
                  "this --profile needs several source addresses: add --flows, such as 65536");
@@ -457,12 +470,17 @@ static void check_sizes(struct options *options, char *why)
 {
     struct profile *profile = &options->profile;
     uint16_t least = frames_size_min(ip_is_v4(&profile->from), profile->syn);
+    const bool fragments = profile->pattern == PATTERN_FRAGMENTS;
     for (uint32_t i = 0; i < options->size_count; i++) {
         uint16_t *size = &options->sizes[i];
         if (*size == LEAST)
-            *size = least;
-        if (*size == FRAMES_IMIX && profile->syn)
-            snprintf(why, OPTIONS_WHY_SIZE, "--syn cannot be combined with imix");
+            *size = fragments ? FRAGMENT_SIZE_MIN : least;
+        if (fragments && *size % 8 != FRAGMENT_SIZE_MIN % 8)
+            snprintf(why, OPTIONS_WHY_SIZE,
+                     "--profile fragments needs a --size of %d plus a multiple of 8, such as 1518",
+                     FRAGMENT_SIZE_MIN);
+        else if (*size == FRAMES_IMIX && profile->syn)
+            snprintf(why, OPTIONS_WHY_SIZE, "TCP cannot be combined with imix");
         else if (*size != FRAMES_IMIX && *size < least)
             snprintf(why, OPTIONS_WHY_SIZE, "--size must be at least %u for this packet type",
                      least);

@@ -62,6 +62,45 @@ static void checksums_are_right_in_every_frame(void **state)
     }
 }
 
+static void the_segments_of_a_flow_are_consecutive(void **state)
+{
+    static struct frames frames;
+    struct profile profile = profile_of(1518, true);
+    profile.pattern = PATTERN_SEGMENTS;
+    profile.flows = 3;
+    frames_init(&frames, &profile);
+    uint8_t frame[FRAMES_SIZE_MAX];
+    for (uint32_t sequence = 0; sequence < 30; sequence++) {
+        struct wire_packet packet;
+        assert_right(frame, frames_write(&frames, sequence, 0, 7, frame), &profile, &packet);
+        assert_int_equal(packet.tcp_flags, WIRE_TCP_ACK);
+        assert_int_equal(ntohs(packet.source_port), 1024 + sequence % 3);
+        assert_int_equal(load_be32(frame + packet.l4_offset + 4), sequence / 3 * 1460);
+    }
+}
+
+static void two_fragments_make_a_datagram(void **state)
+{
+    static struct frames frames;
+    struct profile profile = profile_of(1518, false);
+    profile.pattern = PATTERN_FRAGMENTS;
+    frames_init(&frames, &profile);
+    uint8_t frame[FRAMES_SIZE_MAX];
+    for (uint32_t sequence = 0; sequence < 30; sequence++) {
+        struct wire_packet packet;
+        const uint16_t size = frames_write(&frames, sequence, 0, 7, frame);
+        assert_int_equal(wire_parse(span_of(frame, size), size, WIRE_KNOWN_NOTHING, &packet),
+                         DROP_NONE);
+        const uint8_t *ip = frame + packet.l3_offset;
+        assert_int_equal(load_be16(ip + 4), sequence / 2);
+        assert_int_equal(load_be16(ip + 6), sequence % 2 ? 1480 / 8 : 0x2000);
+        if (sequence % 2)
+            continue;
+        assert_int_equal(ntohs(packet.source_port), 1024 + sequence / 2);
+        assert_int_equal(load_be32(frame + packet.l4_offset + 4), 2 * 1480 << 16);
+    }
+}
+
 static void flows_take_all_ports_and_then_the_next_address(void **state)
 {
     static struct frames frames;
@@ -160,6 +199,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(checksums_are_right_in_every_frame),
+        cmocka_unit_test(the_segments_of_a_flow_are_consecutive),
+        cmocka_unit_test(two_fragments_make_a_datagram),
         cmocka_unit_test(flows_take_all_ports_and_then_the_next_address),
         cmocka_unit_test(ipv6_flows_count_through_the_last_bytes),
         cmocka_unit_test(a_profile_knows_its_sources),
