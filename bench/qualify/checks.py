@@ -6,11 +6,12 @@ from functools import partial
 from rig import MODES, SERVICES, VLAN, Json, Rig, Setup
 from system import Failure, wait_for
 
-NAMES = (*MODES, "spread", "steering", "flap", "vlan", "jumbo", "throughput")
+NAMES = (*MODES, "order", "segments", "spread", "steering", "flap", "vlan", "fragments", "jumbo",
+         "throughput")
 CHECK_RATE = 2000  # packets per second, at which no loss is due to load
 WIRE_BITS = (64 + 20) * 8  # of the smallest frame, with preamble and gap
 FLAP_SECONDS = 5
-RESOLVE_SECONDS = 11  # Weir sends ARP or ND to a silent server every 5 seconds
+JUMBO = Setup(workers=1, mtu=9000)
 # The uses for which a NIC is not qualified if the check is skipped.
 USES = {"spread": "more traffic than one worker can receive",
         "steering": "FullNAT at full speed on several workers",
@@ -36,8 +37,9 @@ class Checks:
     def plan(self, names: list[str]) -> Iterator[tuple[str, Callable[[], str]]]:
         yield "cable", self.cable
         checks: dict[str, Callable[[], str]] = {mode: partial(self.mode, mode) for mode in MODES}
-        checks |= {"spread": self.spread, "steering": self.steering, "flap": self.flap,
-                   "vlan": self.vlan, "jumbo": self.jumbo}
+        checks |= {"order": self.order, "segments": self.segments, "spread": self.spread,
+                   "steering": self.steering, "flap": self.flap, "vlan": self.vlan,
+                   "fragments": self.fragments, "jumbo": self.jumbo}
         yield from (each for each in checks.items() if each[0] in names)
         if "throughput" in names:
             most = min(self.setup.workers, len(self.rig.cpus) - 1)
@@ -46,28 +48,32 @@ class Checks:
                        partial(self.throughput, workers))
 
     def generate(self, service: str, *options: object, seconds: int = 1) -> Json:
-        """A stall can lose a frame but not damage it, so a trial with damage is never repeated."""
+        """A stall can lose a frame, but not damage or reorder it. Those faults fail at once."""
         result = self.rig.generate(service, *options, seconds=seconds)
         if result["damaged"]:
             raise Fault(f"{result['damaged']} of {result['checked']} checked frames were damaged, "
                         f"the first in its {result['first_damage']}",
                         "A NIC, its driver or a device between the ports changes frames. Update "
                         "the firmware, and swap the ports to find the faulty one.")
+        # Several queues may reorder the packets of different flows.
+        if SERVICES[service].is_one_flow and result["reordered"]:
+            raise Fault(f"{result['reordered']} of {result['received']} packets of one flow were "
+                        "reordered", "A NIC spreads one flow over its queues, or a device between "
+                        "the ports balances each packet. TCP takes that for loss, and slows down.")
         return result
 
     def carry(self, service: str, cause: str, *options: object) -> str:
         """Each packet must return once, and intact. `cause` is the likely reason if none does."""
         before = self.rig.drops()
-        unit = "TCP handshakes" if SERVICES[service].protocol == "tcp" else "packets"
+        unit = "TCP handshakes" if SERVICES[service].profile == "handshakes" else "packets"
         options += "--rate", min(CHECK_RATE, self.rate_max or CHECK_RATE)
         try:
             result = self.generate(service, *options)
-            # One stall of a CPU is no fault of the NIC. Nor is a lost ARP message on a new link.
+            # One stall of a CPU is no fault of the NIC.
             if result["lost"]:
                 self.losses.append(f"a trial lost {result['lost']} of {result['sent']} {unit}, "
                                    "and was repeated")
-                warm_up = () if result["received"] else ("--warm-up", RESOLVE_SECONDS)
-                result = self.generate(service, *options, *warm_up)
+                result = self.generate(service, *options)
         except Failure as error:
             if "no ARP or ND reply" in str(error):
                 seen = "no reply to ARP or neighbour discovery"
@@ -102,6 +108,20 @@ class Checks:
         size = ("--size", 1400) if SERVICES[name].protocol == "udp" else ()
         return self.carry(name, "A filter or an offload of the NIC drops this mode's packets.",
                           *size)
+
+    def order(self) -> str:
+        self.rig.start(self.setup)
+        return self.carry("order", "The NIC drops frames of some sizes.", "--size", "imix")
+
+    def segments(self) -> str:
+        self.rig.start(self.setup)
+        return self.carry("segments", "The NIC merges TCP segments (LRO), or drops full-size ones.",
+                          "--size", 1518) + " of 1518 bytes"
+
+    def fragments(self) -> str:
+        # The kernel reassembles fragments for packet sockets, but not for the libpcap of JUMBO.
+        self.rig.start(self.setup if all(port.pci for port in self.rig.ports) else JUMBO)
+        return self.carry("fragments", "A filter of the NIC drops IPv4 fragments.", "--size", 1518)
 
     def count(self, service: str, cause: str, *keys: str) -> list[list[int]]:
         """Carries traffic, and returns by how much each counter has risen on each worker."""
@@ -167,7 +187,7 @@ class Checks:
         return f"{tagged} in VLAN {VLAN}, {untagged} untagged"
 
     def jumbo(self) -> str:
-        self.rig.start(Setup(workers=1, mtu=9000))
+        self.rig.start(JUMBO)
         return self.carry("direct", "The link's MTU is below 9000. Raise it on any switch between "
                           "the ports, and on the parent of a virtual function.",
                           "--size", 9018) + " of 9018 bytes"

@@ -5,8 +5,9 @@ ports are interface names or PCI addresses. They must be unused and cabled to
 each other. It needs root, takes about ten minutes, and restores the machine.
 
   --output FILE     the Markdown report (default weir-qualify.md)
-  --only CHECK,...  nat, static-nat, fullnat, direct, ipip, gre, gue, spread,
-                    steering, flap, vlan, jumbo or throughput (default all)
+  --only CHECK,...  nat, static-nat, fullnat, direct, ipip, gre, gue, order,
+                    segments, spread, steering, flap, vlan, fragments, jumbo or
+                    throughput (default all)
   --cores LIST      the generator's CPU and then the workers', as in 2,4-11
                     (default: free cores near the ports, up to 16 workers)
   --seconds N       duration of a throughput trial (default 5; RFC 2544 has 60)

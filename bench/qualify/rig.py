@@ -37,13 +37,19 @@ class Service(NamedTuple):
     forward: str
     protocol: str
     network: str = IPV4
+    profile: str = ""  # of weir-pktgen
+    is_one_flow: bool = False
 
 
-SERVICES = {mode: Service(mode, "tcp" if mode.endswith("nat") else "udp") for mode in MODES} | {
-    "steering4": Service("fullnat", "tcp"),
-    "steering6": Service("fullnat", "tcp", IPV6),
+SERVICES = {mode: Service(mode, "tcp", profile="handshakes") if mode.endswith("nat")
+            else Service(mode, "udp") for mode in MODES} | {
+    "steering4": Service("fullnat", "tcp", IPV4, "handshakes"),
+    "steering6": Service("fullnat", "tcp", IPV6, "handshakes"),
     "throughput": Service("fullnat", "udp"),
     "tagged": Service("direct", "udp", TAGGED),
+    "order": Service("direct", "udp", is_one_flow=True),
+    "segments": Service("nat", "tcp", profile="segments", is_one_flow=True),
+    "fragments": Service("nat", "udp", profile="fragments"),
 }
 SERVICE_PORTS = {name: 8000 + index for index, name in enumerate(SERVICES)}
 
@@ -198,12 +204,13 @@ class Rig:
     def generate(self, name: str, *options: object, seconds: int = 1) -> Json:
         """Runs the generator against a service, and returns its result."""
         assert self.setup
-        forward, protocol, network = SERVICES[name]
+        forward, _, network, profile, is_one_flow = SERVICES[name]
         command = ["weir-pktgen", "--json", "--tx", self.ports[1].device(mtu=self.setup.mtu),
                    "--memory", GENERATOR_MIB, "--from", network + CLIENT, "--to", network + VIP,
                    "--gateway", network + WEIR, "--answer", network + SERVER,
                    "--port", SERVICE_PORTS[name], "--seconds", seconds, *options]
-        command += ["--profile", "handshakes"] if protocol == "tcp" else ["--flows", 4096]
+        command += ["--profile", profile] if profile else []
+        command += [] if is_one_flow or profile == "handshakes" else ["--flows", 4096]
         command += ["--vlan", VLAN] if network == TAGGED else []
         command += ["--expect", forward.removeprefix("static-")]
         command += ["--expect-source", network + SOURCES[forward]] if forward in SOURCES else []

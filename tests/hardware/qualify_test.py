@@ -56,7 +56,7 @@ class SeparateGroups(QualifyTest):
         wait_until(lambda: '"down"' in self.guest.run(ports).output, 60, "the loss of the link")
         self.guest.set_link("igb-f", True)
         report = self.finish(0)
-        self.assertIn("15 passed, 0 failed, 0 skipped", report)
+        self.assertIn("18 passed, 0 failed, 0 skipped", report)
         self.assertIn("| Tested with | vfio-pci | vfio-pci |", report)
         self.assertNotIn("| Firmware | unknown", report)
 

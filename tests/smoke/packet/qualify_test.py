@@ -58,18 +58,18 @@ class Qualify(harness.LabTest):
 
     def test_a_veth_pair_passes(self):
         self.cable()
-        passed = ("cable", "nat", "static-nat", "fullnat", "direct", "ipip", "gre", "gue", "spread",
-                  "flap", "vlan", "jumbo", "throughput, 1 worker")
+        passed = ("cable", "nat", "static-nat", "fullnat", "direct", "ipip", "gre", "gue", "order",
+                  "segments", "spread", "flap", "vlan", "fragments", "jumbo", "throughput, 1 worker")
         self.assertEqual(dict.fromkeys(passed, "passed") | {"steering": "skipped"},
                          self.finish(self.start(), 0))
         self.assertIn("| Kernel driver | veth | veth |", self.report.read_text())
         self.assertRegex(self.report.read_text(), "Passed with limits.*Not qualified for FullNAT")
 
-    def test_a_link_that_loses_the_first_arp_messages_passes(self):
-        self.relay("late-arp")
+    def test_a_link_that_loses_the_first_arp_messages_and_one_packet_passes(self):
+        self.relay("late-arp", "one-loss")
         self.assertEqual({"cable": "passed", "direct": "passed"},
                          self.finish(self.start("--only", "direct"), 0))
-        self.assertRegex(self.report.read_text(), r"lost (\d+) of \1 packets, and was repeated")
+        self.assertRegex(self.report.read_text(), r"lost 1 of \d+ packets, and was repeated")
         self.assertRegex(self.report.read_text(), "with limits.*`cable` lost packets.*Not run: nat")
 
     def test_each_check_fails_with_its_fault(self):
@@ -77,6 +77,8 @@ class Qualify(harness.LabTest):
                     "fullnat": "its MAC address", "direct": "its TCP or UDP content",
                     "ipip": "its IP checksum", "gre": "its tunnel header", "gue": "its port",
                     "spread": "packets per queue", "steering": "neighbour discovery",
+                    "order": "of one flow were reordered", "segments": "merges TCP segments",
+                    "fragments": "drops IPv4 fragments",
                     "throughput": "its TCP or UDP checksum"}
         self.relay(*symptoms)
         self.finish(self.start("--only", ",".join(symptoms)), 1)

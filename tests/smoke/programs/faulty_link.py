@@ -1,5 +1,6 @@
 """faulty_link.py WEIR GENERATOR [FAULT...]: relays weir-qualify's frames between two interfaces.
-It loses VLAN tags and jumbo frames. Each FAULT but `late-arp` is named after the check it fails."""
+It loses VLAN tags and jumbo frames. Each FAULT but `late-arp` and `one-loss` is named after the
+check it fails."""
 
 import contextlib
 import fcntl
@@ -17,6 +18,7 @@ DAMAGE = {"nat": (34, 8000, 29),  # the source address of a reply
           "ipip": (56, 8004, 44), "gre": (60, 8005, 35), "gue": (68, 8006, 66),
           "throughput": (36, 8009, 40)}
 faults = set(sys.argv[3:])
+held, trials = [], set()
 
 
 def has_port(frame, offset, port):
@@ -28,8 +30,24 @@ def has_carrier():
     return request[16] & IFF_RUNNING
 
 
+def is_in_first_trial(frame):
+    """The generator sends probes, a warm-up and then the trial. Each has its own signature."""
+    trials.add(bytes(frame[-14:-12]))
+    return len(trials) == 3
+
+
 def alter(frame, from_weir):
     """Returns the frames to send."""
+    if "order" in faults and from_weir and has_port(frame, 36, 8011):
+        held.append(frame)
+        return [] if len(frame) == 1514 else [held.pop() for _ in held[:]]
+    if "segments" in faults and has_port(frame, 36, 8012):
+        return []
+    if "fragments" in faults and frame[12:14] == IPV4 and frame[21]:  # all but the first
+        return []
+    if "one-loss" in faults and len(frame) == 1514 and is_in_first_trial(frame):
+        faults.remove("one-loss")
+        return []
     if len(frame) == 1514:  # of the first check, on which the others depend
         return [frame] * (2 if "cable" in faults else 1)
     if "steering" in faults and frame[12:14] == IPV6 and frame[0] & 1:

@@ -17,7 +17,7 @@ from system import Failure  # noqa: E402
 
 class Verdicts(unittest.TestCase):
     def test_a_flawless_run_has_no_limits(self):
-        self.assertEqual("Passed: 13 passed, 0 failed, 0 skipped.",
+        self.assertEqual("Passed: 16 passed, 0 failed, 0 skipped.",
                          summarize([Result(name, "passed", "") for name in NAMES], NAMES, False))
 
     def test_a_nic_that_hashes_differently_fails_steering(self):
