@@ -13,7 +13,7 @@ const SHARES_DRAWN = 200;
 const SHARES_NAMED = 8;
 
 const trafficColumns = [
-  numberColumn("Flows", "flows"),
+  numberColumn("Active flows", "flows"),
   rateColumn("Packets/s", "packets"),
   rateColumn("From clients", "bytes", bitRate, 8),
 ];

@@ -168,27 +168,32 @@ function trafficTiles() {
     ["Requests per second", charts?.Requests?.all, format.count],
     ["Packets per second", charts?.Packets?.received, format.count],
     ["Connections", traffic?.totals.connections, format.count],
-    ["Flows", traffic?.totals.flows, format.count],
+    ["Active flows", traffic?.totals.flows, format.count],
+    ["Flow table entries", traffic?.totals.flow_entries, format.count],
     ["Route latency, p99", charts?.["Route latency"]?.p99, format.microseconds],
   ];
   return figures.map(([label, value, text]) => value !== undefined && tile(label, text(value)));
 }
 
-/** Stages are timed by sampling, so the figures cover several minutes. */
+/**
+ * Stages are timed by sampling, so the figures cover several minutes. A stage with fewer packets
+ * than calls gets no figure, because its cycles are those of empty polls.
+ */
 function stageBars() {
   const last = history.at(-1)?.traffic;
   const first = history.find(({ time, traffic }) =>
     time > Date.now() - DETAIL_MS && traffic?.run === last?.run)?.traffic;
   const stages = Object.keys(last?.groups.stage_cycles ?? {}).flatMap((name) => {
-    const [cycles, packets] = ["stage_cycles", "stage_packets"].map(
+    const [calls, cycles, packets] = ["stage_calls", "stage_cycles", "stage_packets"].map(
       (group) => rate(first?.groups[group][name], last?.groups[group][name], 1));
-    return cycles && packets ? { name, cycles: cycles / packets } : [];
+    if (!calls || !cycles || !packets) return [];
+    return { name, cycles: packets < calls ? 0 : cycles / packets };
   });
-  const max = Math.max(...stages.map(({ cycles }) => cycles));
+  const max = Math.max(1, ...stages.map(({ cycles }) => cycles));
   if (stages.length === 0) return [h("p", { class: "muted" }, "No packet was sampled yet.")];
   return stages.map(({ name, cycles }) => h("div", { class: "stage" }, h("span", {}, name),
     h("span", { class: "track" }, h("i", { style: `width: ${(100 * cycles) / max}%` })),
-    h("b", {}, format.exact(Math.round(cycles)))));
+    h("b", {}, cycles ? format.exact(Math.round(cycles)) : "idle")));
 }
 
 async function serverHealth() {

@@ -152,7 +152,9 @@ class StatusPage(harness.SharedLabTest):
         self.network.client.run_python("client.py", "spray", "50", self.network.vip[4], "9")
         reason = max(self.dataplane.drops().items(), key=lambda drop: drop[1])[0]
         self.browser.wait_for("[data-key='Drops by reason'] li", reason)
-        self.assertRegex(self.browser.wait_for(".stage b"), r"^[1-9]")
+        self.assertRegex(self.browser.wait_for(".stage", "rx"), r"^rx\s*idle$")
+        self.assertRegex(self.browser.wait_for(".stage", "tx"), r"^tx\s*[1-9]")
+        self.assertRegex(self.browser.wait_for("[data-key='Flow table entries'] dd"), r"^[1-9]")
         self.browser.wait_for(".tile", " of 1,604")
         servers = self.api("/v1/dataplane/servers?parent=app", "viewer")[1]
         self.assertEqual((2, 1), (servers["matched"], servers["in_service"]))
