@@ -98,6 +98,13 @@ class Demo(unittest.TestCase):
         wait_until(lambda: len(re.findall(r"s[12] +up", run(health.split()).stdout)) == 2, 10,
                    "both servers to be found well")
 
+        kill, = re.findall(r"^    (kill .+)$", demo.said(), re.MULTILINE)
+        run(["bash", "-c", kill])
+        for state in ("down", "up"):
+            wait_until(lambda state=state: re.search(f"s1 +{state}", run(health.split()).stdout),
+                       40, f"the killed server to be {state}")
+            self.assertRegex(run(health.split()).stdout, "s2 +up")
+
         second = self.start("second")
         self.assertEqual(2, second.wait(30))
         self.assertIn("another demonstration is running", second.said())
@@ -147,6 +154,10 @@ class Demo(unittest.TestCase):
         self.assertIn('"target": "/orders"', answers[1])
         self.assertIn("\nLocation: https://127.0.0.1:8443/login/\n", answers[2])
         self.assertIn("\nweir_up 1\n", answers[3])
+        user.run("bash", "-c", re.search(r"^    (kill .+)$", demo.said(), re.MULTILINE)[1])
+        wait_until(lambda: not glob.glob(re.search(r"\S+s1\.pid", demo.said())[0]), 10, "its end")
+        for _ in range(10):
+            self.assertRegex(user.run(*commands[0].split()).stdout, r"(?i)X-Served-By: s2\n")
         page, token = re.search(PAGE, demo.said()).groups()
         self.assertIn('"operator"',
                       user.run("curl", "--oauth2-bearer", token, f"{page}v1/whoami").stdout)
@@ -177,7 +188,7 @@ class Demo(unittest.TestCase):
             self.assertEqual(0, demo.wait(30))
         stands = "\n".join(screen(said.decode(), rows))
         for words in ("weir-client ", "curl http://10.1.0.100/", "show pools", "drain web s1",
-                      "/#token=weir_", PROMPT):
+                      "s1.pid", "/#token=weir_", "docs/course.md", PROMPT):
             self.assertIn(words, stands)
 
     def test_sigterm_while_it_starts_removes_everything(self):
