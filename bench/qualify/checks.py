@@ -89,7 +89,8 @@ class Checks:
                 return seen
             if result["missed"]:
                 cause = "The generator's receive queue overflowed: give it an idle CPU."
-            elif result["received"]:
+            # A NIC that merges segments or drops fragments usually lets some pass.
+            elif result["received"] and service not in ("segments", "fragments"):
                 cause = "Partial loss suggests a bad cable, busy CPUs or a stuck queue."
         for reason, count in (self.rig.drops() - before).most_common(3):
             cause += f" Weir counted {count} as {reason}"

@@ -59,7 +59,8 @@ class Qualify(harness.LabTest):
     def test_a_veth_pair_passes(self):
         self.cable()
         passed = ("cable", "nat", "static-nat", "fullnat", "direct", "ipip", "gre", "gue", "order",
-                  "segments", "spread", "flap", "vlan", "fragments", "jumbo", "throughput, 1 worker")
+                  "segments", "spread", "flap", "vlan", "fragments", "jumbo",
+                  "throughput, 1 worker")
         self.assertEqual(dict.fromkeys(passed, "passed") | {"steering": "skipped"},
                          self.finish(self.start(), 0))
         self.assertIn("| Kernel driver | veth | veth |", self.report.read_text())
@@ -77,13 +78,19 @@ class Qualify(harness.LabTest):
                     "fullnat": "its MAC address", "direct": "its TCP or UDP content",
                     "ipip": "its IP checksum", "gre": "its tunnel header", "gue": "its port",
                     "spread": "packets per queue", "steering": "neighbour discovery",
-                    "order": "of one flow were reordered", "segments": "merges TCP segments",
-                    "fragments": "drops IPv4 fragments",
                     "throughput": "its TCP or UDP checksum"}
         self.relay(*symptoms)
         self.finish(self.start("--only", ",".join(symptoms)), 1)
         for name, symptom in symptoms.items():
             self.assertRegex(self.report.read_text(), rf"\| {name}[^|]* \| failed \|.*{symptom}")
+
+    def test_a_link_that_reorders_or_loses_segments_or_fragments_fails(self):
+        self.relay("order", "segments", "fragments")
+        self.assertEqual({"cable": "passed", "nat": "passed", "order": "failed",
+                          "segments": "failed", "fragments": "failed"},
+                         self.finish(self.start("--only", "nat,order,segments,fragments"), 1))
+        for words in ("of one flow were reordered", "merges TCP segments", "drops IPv4 fragments"):
+            self.assertIn(words, self.report.read_text())
 
     def test_a_link_that_duplicates_frames_fails(self):
         self.relay("cable")
