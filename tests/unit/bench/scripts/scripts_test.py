@@ -142,8 +142,14 @@ class Dpdk(unittest.TestCase):
                      "range 0 src port 1024 1024 2023 1", "range 0 size 64 64 64 0",
                      "set 0 rate 100"):
             self.assertIn(line, lines)
-        self.assertEqual(["range 0 tcp flags syn", "enable 0 range", "start 0", "delay 3000",
-                          "stop 0"], lines[-5:])
+        self.assertEqual(["range 0 tcp flags syn", "enable 0 range", "clear all stats", "start 0",
+                          "delay 3000", "stop 0", "delay 2000"], lines[-7:])
+
+    def test_the_server_is_announced_before_the_trial(self):
+        lines = self.commands(*V4, "--answer", "10.2.0.50")
+        self.assertEqual(["set 1 src ip 10.2.0.50/32", "enable 1 process", "start 1 arp gratuitous",
+                          "delay 2000", "clear all stats", "start 0"], lines[-9:-3])
+        self.assertEqual(2, run(DPDK, *V6, "--answer", "fd00:2::50")[0])
 
     def test_the_flow_count_is_what_pktgen_builds(self):
         for wanted in (16384, 16385, 1000000):
