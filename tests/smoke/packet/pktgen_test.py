@@ -4,11 +4,13 @@ it is seen to be lost when it is gone."""
 import copy
 import json
 import os
+import re
 import signal
 
 import harness
+import pages
 from networks import Routed, address
-from plane import best_driver
+from plane import AF_XDP, best_driver
 
 RATE = 500
 SECONDS = 1
@@ -38,6 +40,30 @@ class Facing(harness.LabTest):
             pair = self.start(version, 10, 21), self.start(version, 20, 11)
             for process in pair:
                 self.assertEqual(0, process.wait(20), process.said())
+
+
+class Walk(harness.LabTest):
+    def test_the_manual_measures_one_change(self):
+        if best_driver() != AF_XDP or not {0, 1} <= os.sched_getaffinity(0):
+            self.skipTest("needs AF_XDP, and CPUs 0 and 1")
+        terminal = pages.Terminal(self.lab.namespace("reader"), self.lab.folder)
+        self.addCleanup(terminal.close)
+        for directory in ("dataplane/daemon", "controlplane/cli", "bench/pktgen"):
+            terminal.expect(f"PATH={harness.BUILD}/{directory}:$PATH")
+        blocks = pages.blocks("docs/reference/benchmarking.md")
+        first = next(i for i, block in enumerate(blocks) if "ip netns add" in block.text)
+        bursts = []
+        for block in blocks[first:]:
+            if block.language != "console":
+                terminal.run_block(block)
+                continue
+            for command, expected in pages.commands(block):
+                output = terminal.expect(command, expected)
+                if command == "measure":
+                    tables = re.findall(r"^short-path +\S+ +\S+ +(\S+)", output, re.MULTILINE)
+                    bursts.append(float(tables[1]))
+        self.assertLessEqual(bursts[1], 8)
+        self.assertLess(bursts[1], bursts[0])
 
 
 class Generated(harness.SharedLabTest):
