@@ -4,16 +4,17 @@ it is seen to be lost when it is gone."""
 import copy
 import json
 import os
+import re
 import signal
 
 import harness
+import pages
 from networks import Routed, address
-from plane import best_driver
+from plane import AF_XDP, best_driver
 
 RATE = 500
 SECONDS = 1
 TOLERANCE = "100000"  # of a million: a tenth
-WARM_UP = 6  # seconds: a member that did not answer is asked for every five
 MEMBER = {4: address(2, 50), 6: address(2, 50, 6)}
 
 
@@ -39,6 +40,30 @@ class Facing(harness.LabTest):
             pair = self.start(version, 10, 21), self.start(version, 20, 11)
             for process in pair:
                 self.assertEqual(0, process.wait(20), process.said())
+
+
+class Walk(harness.LabTest):
+    def test_the_manual_measures_one_change(self):
+        if best_driver() != AF_XDP or not {0, 1} <= os.sched_getaffinity(0):
+            self.skipTest("needs AF_XDP, and CPUs 0 and 1")
+        terminal = pages.Terminal(self.lab.namespace("reader"), self.lab.folder)
+        self.addCleanup(terminal.close)
+        for directory in ("dataplane/daemon", "controlplane/cli", "bench/pktgen"):
+            terminal.expect(f"PATH={harness.BUILD}/{directory}:$PATH")
+        blocks = pages.blocks("docs/reference/benchmarking.md")
+        first = next(i for i, block in enumerate(blocks) if "ip netns add" in block.text)
+        bursts = []
+        for block in blocks[first:]:
+            if block.language != "console":
+                terminal.run_block(block)
+                continue
+            for command, expected in pages.commands(block):
+                output = terminal.expect(command, expected)
+                if command == "measure":
+                    tables = re.findall(r"^short-path +\S+ +\S+ +(\S+)", output, re.MULTILINE)
+                    bursts.append(float(tables[1]))
+        self.assertLessEqual(bursts[1], 8)
+        self.assertLess(bursts[1], bursts[0])
 
 
 class Generated(harness.SharedLabTest):
@@ -79,9 +104,8 @@ class Generated(harness.SharedLabTest):
 
     def assert_comes_back(self, *more, version=4):
         code, report = self.generate("--rate", str(RATE), "--seconds", str(SECONDS), "--flows",
-                                     "100", "--answer", MEMBER[version], "--warm-up",
-                                     str(WARM_UP), "--tolerance", TOLERANCE, *more,
-                                     version=version)
+                                     "100", "--answer", MEMBER[version], "--tolerance",
+                                     TOLERANCE, *more, version=version)
         self.assertEqual(0, code, report)
         self.assertAlmostEqual(RATE * SECONDS, report["sent"], delta=RATE * SECONDS / 2)
         self.assertEqual(report["sent"], report["received"] + report["lost"])
@@ -114,6 +138,29 @@ class Generated(harness.SharedLabTest):
         self.assertEqual((1, 0), (code, report["received"]), report)
         self.assertLess(0, report["sent"])
         self.assertEqual(report["sent"], report["lost"])
+
+    def test_the_first_trial_reaches_a_server_that_weir_has_given_up(self):
+        self.addCleanup(self.appliance.reload, self.config)
+        for index, version in enumerate((4, 6)):
+            server = address(2, 52, version)
+            config = copy.deepcopy(self.config)
+            config["pools"][index]["members"] = [{"name": "late", "address": server}]
+            self.appliance.reload(config)
+            harness.wait_until(lambda: self.appliance.members(f"sink{version}")["late"]["next_hop"]
+                               == "failed", 20, "Weir to give up")
+            done = self.run_it("--answer", server, "--rate", "50", "--seconds", "1", "--warm-up",
+                               "0", version=version, host=62)
+            self.assertEqual(0, done.returncode, done.stdout)
+            self.assertNotIn("no probe", done.stderr)
+
+    def test_icmp_errors_are_not_forwarded_packets(self):
+        done = self.run_it("--port", "10", "--answer", MEMBER[4], "--rate", "20", "--seconds", "1",
+                           "--warm-up", "0")
+        report = json.loads(done.stdout)
+        self.assertEqual((1, 0), (done.returncode, report["received"]), report)
+        self.assertLess(0, report["icmp_errors"])
+        self.assertIn("port unreachable (type 3, code 3)", report["first_icmp_error"])
+        self.assertRegex(done.stderr, "no probe came back.*\nICMP errors: .* port unreachable")
 
     def test_ipv6_mixed_sizes_through_a_gateway(self):
         self.assert_comes_back("--size", "imix", "--gateway", address(1, 1, 6), version=6)
