@@ -61,6 +61,7 @@ subdir('controlplane')
 subdir('bench/pktgen')
 subdir('bench/qualify')
 subdir('bench/macro')
+subdir('bench/besidedpvs')
 
 subdir('member')
 

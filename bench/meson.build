@@ -9,7 +9,6 @@ if not benchmark_dep.found()
 endif
 
 subdir('shim')
-subdir('besidedpvs')
 subdir('besidevpp')
 
 # A row has the dependencies and the modules that the benchmark covers.

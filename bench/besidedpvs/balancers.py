@@ -7,7 +7,7 @@ import time
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from children import Child  # type: ignore[import]
+from children import Child, prepare  # type: ignore[import]
 from lab import LabError, find_program, run  # type: ignore[import]
 from subjects import Rig  # type: ignore[import]
 
@@ -17,7 +17,7 @@ VIP, ROUTER, PORT = "10.1.0.100", "10.1.0.254", 80
 SERVERS = [f"10.2.0.{host}" for host in range(48, 56)]
 LOCAL_ADDRESSES = [f"10.2.0.{host}" for host in range(200, 208)]
 ADDRESSES = ["10.1.0.1/24", "10.2.0.1/24"]
-CAPACITY = 1 << 19  # connections
+CAPACITY = 1 << 18  # connections
 CLOSED_SECONDS = 1
 TIMEOUT_SECONDS = 60
 NEIGHBOUR_TRIES = 50
@@ -59,15 +59,14 @@ class Balancer:
         self.child.tell(f"{self.forward} {script} {count} {rate}")
         result = json.loads(self.child.wait_for(
             lambda: re.search(r"nic: (.*)\n", self.child.said()[before:]), TIMEOUT_SECONDS,
-            "the simulated NIC, which needs a program that is linked to DPDK's shared libraries")[1])
+            "the simulated NIC, which needs a program that uses DPDK's shared libraries")[1])
         if "error" in result:
             raise ForwardingError(f"{self.name}, {self.forward}, script {script}: "
                                   f"{result['error']}\n{self.child.said()[-2000:]}")
         return [Slice(*each) for each in result["slices"]]
 
-    def prepare(self, script: str) -> None:
+    def warm_up(self, script: str) -> None:
         """Plays the script until the balancer knows its neighbours."""
-        self.configure()
         for left in reversed(range(NEIGHBOUR_TRIES)):
             try:
                 self.play(script, 256)
@@ -76,6 +75,8 @@ class Balancer:
                 if not left:
                     raise
                 time.sleep(0.02)
+
+    def check_huge_pages(self) -> None:
         memory = Path(f"/proc/{self.child.popen.pid}/smaps_rollup").read_text("ascii")
         if int(re.findall(r"AnonHugePages: +(\d+)", memory)[0]) < 0.95 * 1024 * self.mebibytes:
             raise LabError(f"{self.name} did not get {self.mebibytes} MiB of huge pages: free some "
@@ -97,7 +98,7 @@ class Testpmd(Balancer):
 
 
 class Weir(Balancer):
-    def __init__(self, rig: Rig, forward: str, connections: int = CAPACITY) -> None:
+    def __init__(self, rig: Rig, forward: str, connections: int) -> None:
         ports: list[dict[str, Any]] = [
             {"name": f"port{number}", "device": f"net_null{number}", "addresses": [address]}
             for number, address in enumerate(ADDRESSES)]
@@ -123,14 +124,16 @@ class Weir(Balancer):
         self.child.wait_for(lambda: " ready node=" in self.child.said(), TIMEOUT_SECONDS,
                             "readiness")
 
+    def call(self, command: str) -> Any:
+        return json.loads(run([str(Path(self.rig.build, "controlplane/cli/weirctl")), "--socket",
+                               self.rig.path("weir.sock"), "--json", *command.split()]).stdout)
+
     def flows_created(self) -> int:
-        done = run([str(Path(self.rig.build, "controlplane/cli/weirctl")), "--socket",
-                    self.rig.path("weir.sock"), "--json", "show", "vips"])
-        return int(json.loads(done.stdout)["vips"][0]["flows_created"])
+        return int(self.call("show vips")["vips"][0]["flows_created"])
 
 
 class Dpvs(Balancer):
-    """It has its defaults, except for sizes and timeouts, and for what needs a real NIC. Round robin
+    """DPVS keeps its defaults, except for sizes, timeouts and what needs a real NIC. Round robin
     is its cheapest scheduler."""
 
     PROGRAMS = ("dpvs", "dpip", "ipvsadm")
@@ -155,25 +158,27 @@ class Dpvs(Balancer):
                           "tcp": {"timeout": dict.fromkeys(closed, CLOSED_SECONDS)}},
             "sa_pool": {"flow_enable": "off"},
         }), "utf-8")
-        mebibytes = 1536
+        mebibytes = 1280 if forward == "fullnat" else 896
         super().__init__(rig, forward, [
             str(self.programs / "dpvs"), "--conf", rig.path("dpvs.conf"), "--pid-file",
             str(self.pid_file), "--ipc-file", rig.path("dpvs.ipc"), "--",
             *eal_options(rig, mebibytes)], mebibytes)
 
     def call(self, command: str) -> str:
+        """Runs on the idle worker's CPU, because DPVS's main thread polls on the other."""
         program, *words = command.split()
         done: subprocess.CompletedProcess[str] = run(
             [str(self.programs / program), *words],
-            env={"DPVS_IPC_FILE": self.rig.path("dpvs.ipc")})
+            env={"DPVS_IPC_FILE": self.rig.path("dpvs.ipc")},
+            preexec_fn=prepare(self.rig.subject_core))
         return done.stdout
 
     def configure(self) -> None:
         self.child.wait_for(self.pid_file.exists, TIMEOUT_SECONDS, "its PID file")
         service = f"-t {VIP}:{PORT}"
         for command in (
-                f"dpip addr add {ADDRESSES[0]} dev dpdk0", f"dpip addr add {ADDRESSES[1]} dev dpdk1",
-                f"dpip addr add {VIP}/32 dev dpdk0",
+                f"dpip addr add {ADDRESSES[0]} dev dpdk0",
+                f"dpip addr add {ADDRESSES[1]} dev dpdk1", f"dpip addr add {VIP}/32 dev dpdk0",
                 f"dpip route add default via {ROUTER} dev dpdk0", f"ipvsadm -A {service} -s rr",
                 *(f"ipvsadm -a {service} -r {server}:{PORT} {self.OPTIONS[self.forward]}"
                   for server in SERVERS),

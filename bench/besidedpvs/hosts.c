@@ -20,6 +20,7 @@
 #define DATA        "0123456789" // makes a frame of 64 bytes
 #define DATA_BYTES  10U
 #define FRAME_MIN   60U
+#define TOA_KIND    254
 #define WINDOW_BASE 0x8000U // the window field carries a segment's index in its batch
 
 enum forward {
@@ -55,7 +56,7 @@ struct segment {
 struct in_flight {
     struct connection *connection; // NULL once the segment has arrived
     struct segment segment;
-    bool from_client;
+    bool from_client, ends_handshake;
 };
 
 static struct {
@@ -209,6 +210,7 @@ static void play_step(struct player *player, struct nic_port ports[NIC_PORTS])
     struct in_flight *sent = &hosts.batch[hosts.batch_size];
     sent->connection = player->connection;
     sent->from_client = isupper(*player->step);
+    sent->ends_handshake = *player->step == 'A' && player->step == hosts.script + strlen("Ss");
     sent->segment = next_segment(player->connection, *player->step++);
     post_segment(&ports[sent->from_client ? NIC_FRONT : NIC_BACK], &sent->segment,
                  hosts.batch_size++);
@@ -334,6 +336,19 @@ static const char *compare_segments(const struct segment *a, const struct segmen
     return a->flags != b->flags || a->data_bytes != b->data_bytes ? "wrong flags or length" : NULL;
 }
 
+// The clients send no options, so the TOA option is the first.
+static bool has_client_address(const struct rte_tcp_hdr *tcp, const struct connection *connection)
+{
+    const struct {
+        uint8_t kind, length;
+        rte_be16_t port;
+        rte_be32_t address;
+    } option = {TOA_KIND, sizeof(option), rte_cpu_to_be_16(connection->client_port),
+                rte_cpu_to_be_32(connection->client)};
+    return tcp->data_off >> 2 >= sizeof(*tcp) + sizeof(option) &&
+           memcmp(tcp + 1, &option, sizeof(option)) == 0;
+}
+
 static const char *check_frame(const struct nic_port *port, const struct rte_ether_hdr *ether,
                                size_t bytes)
 {
@@ -361,6 +376,9 @@ static const char *check_frame(const struct nic_port *port, const struct rte_eth
         return error;
     if (memcmp(RTE_PTR_ADD(tcp, tcp->data_off >> 2), DATA, got.data_bytes) != 0)
         return "wrong data";
+    if (hosts.forward == FORWARD_FULLNAT && sent->ends_handshake &&
+        !has_client_address(tcp, sent->connection))
+        return "no TOA option with the client's address";
     if (port->id != (sent->from_client ? NIC_BACK : NIC_FRONT) ||
         next_hop != (sent->from_client ? sent->connection->server : ROUTER) ||
         (ip != outer && rte_be_to_cpu_32(outer->dst_addr) != next_hop))

@@ -8,11 +8,11 @@ from lab import LabError  # type: ignore[import]
 # The server's data ends the segments to which FullNAT adds the client's address.
 OPEN = "SsADdA"
 CONNECTION = "SsADdFfA"
-ESTABLISHED_PACKETS = 3_000_000
+ESTABLISHED_PACKETS = 1_000_000
 NEW_FLOWS = CAPACITY // 2
 # Weir keeps embryonic flows in an eighth of its table, and would take more for a flood.
 NEW_FLOWS_WEIR_CAPACITY = 16 * NEW_FLOWS
-CONNECTION_RATE = 200_000
+CONNECTION_RATE = 100_000
 CONNECTION_SECONDS = 4
 
 
@@ -22,7 +22,7 @@ def ns_per_packet(slices: list[Slice]) -> float:
 
 def create_flows(balancer: Balancer, script: str, count: int, rate: int = 0) -> list[Slice]:
     """A balancer that forwards a connection without a flow would do less than its peer."""
-    balancer.prepare(OPEN)
+    balancer.warm_up(OPEN)
     before = balancer.flows_created()
     slices = balancer.play(script, count, rate)
     after = balancer.flows_created()
@@ -42,10 +42,14 @@ def new_flows(balancer: Balancer) -> float:
     return ns_per_packet(create_flows(balancer, "S", NEW_FLOWS))
 
 
+def segments_per_connection(forward: str) -> int:
+    """The server's segments pass the balancer only in the NAT modes."""
+    return sum(step.isupper() or "nat" in forward for step in CONNECTION)
+
+
 def connections(balancer: Balancer) -> float:
     """Per connection. Only the last quarter counts. By then there have been more connections than
     the table holds, so each one also pays for the removal of an old one."""
     slices = create_flows(balancer, CONNECTION, CONNECTION_RATE * CONNECTION_SECONDS,
                           CONNECTION_RATE)
-    packets = sum(step.isupper() or "nat" in balancer.forward for step in CONNECTION)
-    return packets * ns_per_packet(slices[len(slices) * 3 // 4:])
+    return segments_per_connection(balancer.forward) * ns_per_packet(slices[len(slices) * 3 // 4:])

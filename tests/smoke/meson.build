@@ -169,6 +169,7 @@ long = {
   'packet/flow_sync_bgp': [30, 'dataplane/sync dataplane/bgp'],
   'packet/pktgen': [30, 'bench/pktgen'],
   'packet/qualify': [240, 'bench/qualify'],
+  'project/beside_dpvs': [20, 'bench/beside-dpvs bench/besidedpvs'],
   'project/demo': [30, 'tools/demo tools/demo-relay tools/demo-server tools/demo-visitors configs/demo.yaml'],
   'project/end_to_end': [30, 'bench/end-to-end bench/endtoend'],
   'project/macro_etcd': [30, 'bench/macro/controlplane'],
@@ -179,13 +180,14 @@ long = {
 alone = [
   'soak', # loads all CPUs
   'end_to_end', # polls on two CPUs at the highest priority
+  'beside_dpvs', # polls on one CPU at the highest priority
   'macro_etcd', # a busy machine causes elections
   'api_texts', # a node must validate the largest file before a deadline
   'demo', # compares the machine's mounts before and after
 ]
 # A build with sanitizers leaves these out. They measure or compile.
-plain = ['cases', 'end_to_end', 'exercises', 'first_run', 'macro', 'macro_etcd', 'pktgen',
-  'qualify', 'shared_writes']
+plain = ['beside_dpvs', 'cases', 'end_to_end', 'exercises', 'first_run', 'macro', 'macro_etcd',
+  'pktgen', 'qualify', 'shared_writes']
 # These check memory use or repeat more often without sanitizers, so they run in both builds.
 both = ['http_load', 'large_responses', 'log_copies', 'outages', 'soak']
 
@@ -230,6 +232,7 @@ endforeach
 # meson rebuilds only what a test depends on. Every test depends on the daemons and on weirctl.
 programs = [weir_dataplane, weir_controlplane, weirctl]
 other_programs = {
+  'beside_dpvs': simulated_nic,
   'clocks': shift_clock,
   'end_to_end': pktgen,
   'exercises': [pktgen, macro_programs],
