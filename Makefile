@@ -26,7 +26,7 @@ help:
 	@echo 'make lint   run the style checks and the linters'
 	@echo 'make docs   build the manual as a searchable site in build-docs'
 	@echo 'make bench  build with optimization and run the benchmarks beside the peers'
-	@echo 'make headline  measure the rows of the performance page, and rewrite its tables; [VPP=/usr]'
+	@echo 'make headline  measure and rewrite the performance page; [VPP=/usr] [DPVS=DIR]'
 	@echo 'make exercise  list the tuning exercises; with NAME=... [VALUES=...], run one'
 	@echo 'make case   list the case studies; with NAME=..., run one under load and a failure'
 	@echo 'make deb    build Debian packages in build-deb; `make deb-test` tests them in a bare root'
@@ -92,7 +92,8 @@ headline:
 	@test -e build-portable/build.ninja || meson setup --buildtype=release -Db_ndebug=true \
 		-Dcpu=$(if $(filter aarch64,$(shell uname -m)),armv8-a+crc,x86-64-v3) build-portable
 	@ninja -C build-portable bench/packet_bench
-	@bench/headline build-bench --portable=build-portable $(if $(VPP),--vpp="$(VPP)") $(ARGS)
+	@bench/headline build-bench --portable=build-portable $(if $(VPP),--vpp="$(VPP)") \
+	  $(if $(DPVS),--dpvs="$(DPVS)") $(ARGS)
 
 exercise:
 ifeq ($(NAME),)

@@ -81,6 +81,9 @@ VPP_SIZES = {1 << 10: "1 Ki flows", 1 << 16: "64 Ki flows", 1 << 20: "1 Mi flows
 VPP_MODES = {"GRE": ["gre", "gre4"], "DSR": ["direct", "l3dsr"],
              "Static NAT": ["static_nat_udp", "nat4"], "NAT": ["nat_udp", "nat4", "dnat"],
              "FullNAT": ["fullnat_udp", "nat4", "snat"]}
+DPVS_MODES = {"direct": "DSR", "ipip": "IPIP", "nat": "NAT", "fullnat": "FullNAT"}
+DPVS_LOADS = {"1024": "1 Ki flows", "65536": "64 Ki flows", "new": "new flow",
+              "connections": "whole connection"}
 PROXIES, CACHES = ("nginx", "HAProxy"), ("nginx", "Varnish")
 HTTP = "macro/http {build} --json={json} --no-calls --contestants=weir,nginx,haproxy"
 CACHE = "macro/cache {build} --json={json} --rounds={rounds}"
@@ -131,6 +134,14 @@ SECTIONS = {
     ], "With a driver": [
         Row("GRE through memif, 1 Ki flows", "ns of CPU per packet", "ns/packet",
             {WEIR: "vpp/memif/weir", "VPP lb": "vpp/memif/vpp"}),
+    ]}),
+    "dpvs": Section(["dpdk-testpmd"], [
+        Step("beside-dpvs {build} {dpvs} --json={json} --rounds={rounds}", 3),
+    ], {"ns of CPU per packet or connection": [
+        Row(f"{label}, {size}", "", "ns", beside(f"dpvs/{forward}/{load}", "DPVS"))
+        for load, size in DPVS_LOADS.items() for forward, label in DPVS_MODES.items()
+    ], "ns of CPU per packet": [
+        Row("The driver alone", "", "ns", {"testpmd": "dpvs/io/1024/testpmd"}),
     ]}),
     "packet": Section(["dpdk-testpmd"], [
         Step("instructions {portable}/bench/packet_bench --json={json} "
