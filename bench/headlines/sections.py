@@ -217,7 +217,11 @@ SECTIONS = {
     ]}),
     "large": Section(["nginx"], [
         Step(CACHE + " --loads " + " ".join(LARGE), 7),
-    ], {"Response": [cpu(label, load, "nginx") for load, label in LARGE.items()]}),
+    ], {"Response": [
+        Row("File of 16 MiB, nginx with `aio threads`", "µs of CPU", "us/request",
+            {WEIR: "http_file-16m/weir", "nginx": "http_file-16m/nginx-aio-threads"}),
+        *(cpu(label, load, "nginx") for load, label in LARGE.items()),
+    ]}),
     "distance": Section(["nginx", "caddy"], [
         Step("macro/distance {build} --json={json} --rounds={rounds}", 5),
     ], {"Round trips": [Row(label, "", "round_trips", beside(f"distance_{row}", "nginx", "Caddy"))
