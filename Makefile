@@ -8,6 +8,7 @@ SET_UP_TESTS = meson $(if $(wildcard $(BUILD)/build.ninja),configure,setup) \
 # Only the command line sets these: WSL, for one, exports NAME.
 NAME =
 VALUES =
+APP =
 SCALE =
 MEMORY =
 STEPS =
@@ -28,7 +29,7 @@ help:
 	@echo 'make bench  build with optimization and run the benchmarks beside the peers'
 	@echo 'make headline  measure the rows of the performance page, and rewrite its tables; [VPP=/usr]'
 	@echo 'make exercise  list the tuning exercises; with NAME=... [VALUES=...], run one'
-	@echo 'make case   list the case studies; with NAME=..., run one under load and a failure'
+	@echo 'make case   list the case studies; with NAME=..., run one; APP=mine.py makes it an assignment'
 	@echo 'make deb    build Debian packages in build-deb; `make deb-test` tests them in a bare root'
 	@echo 'make image  build a container image from the package (as root); `make image-test` tests it'
 	@echo 'make hardware-test  run the packages on emulated NICs and disks, in QEMU (as root)'
@@ -102,19 +103,21 @@ else
 	@tools/install-packages exercise
 	@$(SET_UP_BENCH)
 	@ninja -C build-bench programs bench/pktgen/weir-pktgen bench/macro/log-clients \
-		bench/macro/http3/http3-load
+		bench/macro/http3/http3-load tests/controlplane/check-history
 	@bench/exercise '$(NAME)' '$(VALUES)'
 endif
 
 case:
 ifeq ($(NAME),)
 	@bench/case
+else ifneq ($(and $(APP),$(shell test -e '$(APP)' || echo new)),)
+	@bench/case '$(NAME)' --starter '$(APP)'
 else
-	@bench/case --check '$(NAME)'
+	@bench/case --check '$(NAME)' $(if $(APP),--app '$(APP)')
 	@tools/install-packages case
 	@$(SET_UP_BENCH)
 	@ninja -C build-bench programs
-	@bench/case '$(NAME)'
+	@bench/case '$(NAME)' $(if $(APP),--app '$(APP)') $(ARGS)
 endif
 
 deb:

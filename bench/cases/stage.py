@@ -3,6 +3,9 @@
 A case's configuration names ordinary ports and paths, so that a reader can use it. A run gets a
 copy in which each `127.0.0.1:PORT` has a free port, /etc/weir and /var/lib/weir are the run's own
 directory, and `cores: [0]` is a CPU that the run may use.
+
+The application may be a student's. A scenario therefore takes expected values from the case's own
+app.py, and a run stops at an exception of the application, or after a step with a failed check.
 """
 # mypy: allow-untyped-calls
 
@@ -16,6 +19,7 @@ import re
 import secrets
 import socket
 import sys
+import textwrap
 import threading
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
@@ -31,8 +35,13 @@ ROOT = Path(__file__).resolve().parent.parent.parent
 SCRATCH = "/var/tmp"  # /tmp may be a tmpfs, and the log needs a disk
 RESPONSE_SECONDS = 60
 CaseError: type[Exception] = lab.LabError
+TRACEBACK = re.compile(r"^Traceback \(most recent call last\):\n(?: .*\n)+\S.*\n", re.MULTILINE)
 T = TypeVar("T")
 R = TypeVar("R")
+
+
+class StepFailed(Exception):
+    """The run cannot continue, because later steps build on this one."""
 
 
 def percentile(values: Iterable[float], percent: float) -> float:
@@ -68,6 +77,9 @@ class Program:
         """Sends SIGKILL, and waits for the process to end."""
         self.process.popen.kill()
         self.process.wait(10)
+
+    def is_paused(self) -> bool:
+        return "State:\tT" in Path(f"/proc/{self.process.pid}/status").read_text()
 
     def cpu_us(self) -> float:
         """Returns the CPU time of the process so far, including threads that have ended."""
@@ -113,9 +125,10 @@ class ControlPlane(Program):
 class Stage:
     """One run of a case. Leaving the context stops every process and removes every file."""
 
-    def __init__(self, case: Path, build: Path, short: bool) -> None:
-        self.case, self.build, self.short = case, build, short
+    def __init__(self, case: Path, app: Path, build: Path, short: bool) -> None:
+        self.case, self.app_file, self.build, self.short = case, app, build, short
         self.checks: list[bool] = []
+        self.bad_request = ""  # the step's last 400, which a ValueError of the application causes
         self.ports: dict[int, int] = {}
         self.connections: dict[tuple[int, int], http.client.HTTPConnection] = {}
         self.cleanup = contextlib.ExitStack()
@@ -183,18 +196,30 @@ class Stage:
         return namespace
 
     def app_command(self, *arguments: object) -> list[str]:
-        return ["env", f"PYTHONPATH={ROOT}", lab.PYTHON, "-Bu", str(self.case / "app.py"),
+        return ["env", f"PYTHONPATH={ROOT}", lab.PYTHON, "-Bu", str(self.app_file),
                 *map(str, arguments)]
 
     def app(self, *arguments: object) -> Program:
-        """Starts the case's app.py, which prints `ready` when it is."""
+        """Starts the application, which prints `ready` when it is."""
         return Program(self, "app", self.app_command(*arguments), "ready\n")
 
     def run_app(self, *arguments: object, status: int = 0) -> None:
-        """Runs app.py to its end. A negative `status` stands for a signal."""
-        done = lab.run(self.app_command(*arguments), check=False)
-        if done.returncode != status:
-            raise CaseError(f"app.py {arguments} ended with {done.returncode}: {done.stderr}")
+        """Runs the application to its end. A negative `status` stands for a signal."""
+        process = self.lab.start("app", self.app_command(*arguments))
+        ended = process.wait(30)
+        self.stop_at_exception()
+        if ended != status:
+            raise StepFailed(f"`{self.app_file.name} {' '.join(map(str, arguments))}` ended with "
+                             f"{ended} instead of {status}.\n{process.said()}".rstrip())
+
+    def stop_at_exception(self) -> None:
+        """Ends the run if the application has printed a traceback through its own file."""
+        frame = f'  File "{self.app_file}"'
+        for process in self.lab.processes:
+            for traceback in TRACEBACK.findall(process.said() if process.name == "app" else ""):
+                if frame in traceback:
+                    raise StepFailed("The application raised an exception:\n"
+                                     + traceback[traceback.index(frame):].rstrip())
 
     def request(self, port: int, method: str, target: str,
                 body: bytes | str | list[bytes] | None = None,
@@ -211,12 +236,17 @@ class Stage:
         try:
             connection.request(method, target, body, headers or {})
             response = connection.getresponse()
-            return Reply(response.status, {name.lower(): value for name, value
-                                           in response.getheaders()},
-                         response.read(), 1000 * (monotonic() - began))
+            reply = Reply(response.status, {name.lower(): value for name, value
+                                            in response.getheaders()},
+                          response.read(), 1000 * (monotonic() - began))
         except (OSError, http.client.HTTPException) as error:
             connection.close()
-            return Reply(0, {}, repr(error).encode(), 1000 * (monotonic() - began))
+            reply = Reply(0, {}, repr(error).encode(), 1000 * (monotonic() - began))
+        if reply.status == 400:
+            self.bad_request = f"{method} {target} got 400 {reply.body[:200]!r}"
+        elif reply.status in (0, 502, 503):
+            self.stop_at_exception()
+        return reply
 
     def disconnect(self) -> None:
         """Closes the connections of request(), so that none is used after an idle timeout."""
@@ -238,19 +268,39 @@ class Stage:
 
     def wait_until(self, condition: Callable[[], T], what: str, seconds: float = 60) -> T:
         """Polls until the condition's value is true, and returns it."""
-        value: T = lab.wait_until(condition, seconds, what)
+        def poll() -> T:
+            self.stop_at_exception()
+            return condition()
+
+        value: T = lab.wait_until(poll, seconds, what)
         return value
 
+    def eventually(self, condition: Callable[[], object], seconds: float = 10) -> bool:
+        """Waits for what a wrong application never does, so that a check can say what it saw."""
+        deadline = monotonic() + lab.PATIENCE * seconds
+        self.wait_until(lambda: condition() or monotonic() > deadline, "a condition", 2 * seconds)
+        return bool(condition())
+
     def step(self, text: str) -> None:
+        if not all(self.checks):
+            raise StepFailed(f"{sum(self.checks)} of {len(self.checks)} checks held so far.")
+        self.bad_request = ""
         print(f"\n{text}", flush=True)
 
     def figure(self, name: str, measured: str) -> None:
         """Prints a measurement that has no right or wrong value, such as a time."""
         print(f"          {name}: {measured}", flush=True)
 
-    def check(self, claim: str, held: bool, measured: str) -> None:
+    def check(self, claim: str, held: bool, measured: str, idea: str) -> None:
+        """Prints the claim and what the scenario saw. A failure adds the idea to look at."""
+        self.stop_at_exception()
         self.checks.append(held)
         print(f"  {'held' if held else 'FAILED':<8}{claim}: {measured}", flush=True)
+        if not held:
+            if self.bad_request:
+                self.figure("last bad request", self.bad_request)
+            print(textwrap.fill(idea, 100, initial_indent=f"{'':10}look at: ",
+                                subsequent_indent=" " * 19), flush=True)
 
     def print_logs(self) -> None:
         for process in self.lab.processes:

@@ -2,6 +2,7 @@
 
 import http.client
 import json
+import signal
 from contextlib import closing
 from pathlib import Path
 from typing import Any
@@ -12,12 +13,18 @@ class Unavailable(Exception):
 
 
 class ControlPlane:
-    def __init__(self, address: str, token_file: str) -> None:
+    def __init__(self, address: str, token_file: str, pause_value: str = "") -> None:
+        """The process stops itself with SIGSTOP just before its first put of `pause_value`. That
+        stands for a long pause, as in a garbage collection."""
+        self.pause_value = pause_value
         token = Path(token_file).read_text(encoding="ascii").strip()
         self.address, self.headers = address, {"Authorization": f"Bearer {token}"}
 
     def call(self, method: str, expected: str | tuple[str, ...], **arguments: object) -> Any:
         """Returns the result of a method, or None for an error with an expected code."""
+        if self.pause_value and (method, arguments.get("value")) == ("key.put", self.pause_value):
+            self.pause_value = ""
+            signal.raise_signal(signal.SIGSTOP)
         try:
             with closing(http.client.HTTPConnection(self.address, timeout=30)) as connection:
                 connection.request("POST", f"/v1/{method}", json.dumps(arguments), self.headers)

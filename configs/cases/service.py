@@ -1,6 +1,8 @@
 """The HTTP server of the cases' applications: one function from a request to a response."""
 
 import json
+import sys
+import traceback
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from email.message import Message
@@ -54,6 +56,10 @@ def serve(address: str, handle: Callable[[Request], Response]) -> None:
                                           dict(parse_qsl(query)), self.headers, body))
             except ValueError as error:
                 response = Response(400, {"error": str(error)})
+            except Exception:
+                sys.stderr.write(traceback.format_exc())  # one write, so threads do not mix lines
+                self.close_connection = True
+                return
             if not isinstance(response.body, bytes):
                 response.body = json.dumps(response.body).encode()
                 response.headers["Content-Type"] = "application/json"

@@ -6,6 +6,9 @@ simulation_dep = declare_dependency(
   sources: files('judge.c', 'model_disk.c', 'network.c', 'service.c', 'simulation.c'),
   dependencies: [clients_dep, cluster_dep, coordination_dep])
 
+# The exercise `partition` runs this.
+check_history = executable('check-history', 'check_history.c', dependencies: linear_dep)
+
 # A row has the dependencies, the timeout and the modules that the test covers.
 foreach name, row : {
   'clients': [[clients_dep, coordination_dep], 30, 'controlplane/coordination'],

@@ -106,6 +106,7 @@ gate = {
   'packet/access': [10, 'dataplane/packet/access'],
   'packet/quic_lb': [10, 'dataplane/packet/parts/quic'],
   'packet/tunnel_mtu': [10, 'dataplane/packet/parts/icmp member'],
+  'project/assignments': [10, 'bench/case bench/cases configs/cases docs/cases'],
   'project/packages': [10, 'tools/install-packages packages.txt'],
   'stream/auth_basic': [10, 'dataplane/stream/filter/auth'],
   'stream/auth_forward': [10, 'dataplane/stream/filter/auth'],
@@ -149,7 +150,8 @@ long = {
   'control/status_page': [220, 'controlplane/web controlplane/daemon/api'],
   'project/macro': [190, 'bench/macro'],
   'project/manual': [110, 'tools/build-docs tools/metrics-page'],
-  'project/cases': [180, 'bench/case bench/cases configs/cases docs/cases'],
+  'project/cases': [400, 'bench/case bench/cases configs/cases docs/cases'],
+  'project/course': [30, 'docs/course.md'],
   'project/shared_writes': [200, 'dataplane/stream/worker dataplane/packet/worker tests/smoke/shared_writes.c'],
   'packet/change': [70, 'dataplane/packet/worker dataplane/packet/tables'],
   'packet/start': [70, 'dataplane/daemon dataplane/packet/port configs/weir-dataplane.service.in'],
@@ -184,8 +186,8 @@ alone = [
   'demo', # compares the machine's mounts before and after
 ]
 # A build with sanitizers leaves these out. They measure or compile.
-plain = ['cases', 'end_to_end', 'exercises', 'first_run', 'macro', 'macro_etcd', 'pktgen',
-  'qualify', 'shared_writes']
+plain = ['assignments', 'cases', 'end_to_end', 'exercises', 'first_run', 'macro', 'macro_etcd',
+  'pktgen', 'qualify', 'shared_writes']
 # These check memory use or repeat more often without sanitizers, so they run in both builds.
 both = ['http_load', 'large_responses', 'log_copies', 'outages', 'soak']
 
@@ -232,7 +234,7 @@ programs = [weir_dataplane, weir_controlplane, weirctl]
 other_programs = {
   'clocks': shift_clock,
   'end_to_end': pktgen,
-  'exercises': [pktgen, macro_programs],
+  'exercises': [pktgen, macro_programs, check_history],
   'incidents': shift_clock,
   'log_recovery': shift_clock,
   'broken_journal': faulty_daemons,

@@ -11,11 +11,12 @@ import re
 import sys
 import tempfile
 from pathlib import Path
+from typing import BinaryIO
 
 from configs.cases.service import Request, Response, serve
 
 NAME = re.compile(r"\w[\w.-]{0,199}", re.ASCII)
-RANGE = re.compile(r"bytes=(\d{1,18})-(\d{0,18})")  # any other form gets the whole file
+RANGE = re.compile(r"bytes=(\d{1,18})-(\d{0,18})")
 
 
 class Gateway:
@@ -23,7 +24,12 @@ class Gateway:
         self.directory = Path(directory)
 
     def upload(self, name: str, body: bytes) -> Response:
-        """Responds when a chunk server has the data. A reader never sees a part of a file."""
+        """Task: store the body as a file in self.directory, and return status 201.
+
+        Respond only when a chunk server has the data. A reader that has opened an earlier file of
+        this name must still get all of that file, and no reader may see a part of the new one.
+        Clients cannot request names that begin with a dot.
+        """
         fd, temporary = tempfile.mkstemp(prefix=".", dir=self.directory)
         with open(fd, "wb") as file:
             file.write(body)
@@ -35,21 +41,34 @@ class Gateway:
     def download(self, name: str, request: Request) -> Response:
         with open(self.directory / name, "rb") as file:
             status = os.fstat(file.fileno())
-            size = status.st_size
             # Weir joins slices from several responses only if they have one strong validator.
-            etag = f'"{status.st_ino:x}-{status.st_mtime_ns:x}-{size:x}"'
-            headers = {"ETag": etag, "Accept-Ranges": "bytes", "Cache-Control": "max-age=3600"}
+            etag = f'"{status.st_ino:x}-{status.st_mtime_ns:x}-{status.st_size:x}"'
             if request.headers.get("If-None-Match") == etag:
-                return Response(304, b"", headers)
-            wanted = RANGE.fullmatch(request.headers.get("Range", ""))
-            if not wanted or request.headers.get("If-Range", etag) != etag:
-                return Response(200, file.read(), headers)
-            first, last = int(wanted[1]), min(int(wanted[2] or size), size - 1)
-            if first > last:
-                return Response(416, b"", {"Content-Range": f"bytes */{size}"})
-            file.seek(first)
-            return Response(206, file.read(last + 1 - first),
-                            headers | {"Content-Range": f"bytes {first}-{last}/{size}"})
+                response = Response(304)
+            else:
+                response = self.read(file, status.st_size, etag, request)
+        if response.status != 416:
+            response.headers |= {"ETag": etag, "Accept-Ranges": "bytes",
+                                 "Cache-Control": "max-age=3600"}
+        return response
+
+    def read(self, file: BinaryIO, size: int, etag: str, request: Request) -> Response:
+        """Task: return the part of the file that request.headers.get("Range") asks for.
+
+        `bytes=FIRST-LAST` includes LAST, which can be missing or beyond the file's end. The
+        response is 206 with `Content-Range: bytes FIRST-LAST/SIZE` for the bytes that it has, or
+        416 with `Content-Range: bytes */SIZE` if there are none. Return the whole file with 200 if
+        Range does not match RANGE, or if the request has an If-Range other than `etag`.
+        """
+        wanted = RANGE.fullmatch(request.headers.get("Range", ""))
+        if not wanted or request.headers.get("If-Range", etag) != etag:
+            return Response(200, file.read())
+        first, last = int(wanted[1]), min(int(wanted[2] or size), size - 1)
+        if first > last:
+            return Response(416, b"", {"Content-Range": f"bytes */{size}"})
+        file.seek(first)
+        return Response(206, file.read(last + 1 - first),
+                        {"Content-Range": f"bytes {first}-{last}/{size}"})
 
     def handle(self, request: Request) -> Response:
         try:

@@ -2,6 +2,7 @@
 # mypy: allow-untyped-calls
 
 import hashlib
+import io
 import os
 import random
 import re
@@ -98,6 +99,35 @@ class Store:
         reply.body = b""
         return reply, matches
 
+    def probe(self) -> None:
+        stage, old, new = self.stage, b"the first version", b"0123456789"
+        stage.step("The gateway: a small file is replaced, and parts of it are requested")
+        stage.request(GATEWAY, "PUT", "/files/note", old)
+        etag = stage.request(GATEWAY, "GET", "/files/note").headers.get("etag", "")
+        path = Path(f"/proc/{self.cluster.client.process.pid}/root{self.cluster.mount}/note")
+        with path.open("rb") if path.exists() else io.BytesIO() as reader:
+            stage.request(GATEWAY, "PUT", "/files/note", new)
+            seen = reader.read()
+        stage.check("an earlier reader still gets the old file", seen == old, f"it read {seen!r}",
+                    "Atomic replacement. Write a new file, flush it, and then rename it.")
+        wrong = []
+        for headers, due in (
+                ({}, (200, None, new)),
+                ({"Range": "bytes=2-4"}, (206, "bytes 2-4/10", b"234")),
+                ({"Range": "bytes=7-"}, (206, "bytes 7-9/10", b"789")),
+                ({"Range": "bytes=8-99"}, (206, "bytes 8-9/10", b"89")),
+                ({"Range": "bytes=10-20"}, (416, "bytes */10", b"")),
+                ({"Range": "bytes=2-4", "If-Range": etag}, (200, None, new))):
+            reply = stage.request(GATEWAY, "GET", "/files/note", None, headers)
+            found = (reply.status, reply.headers.get("content-range"),
+                     b"" if reply.status == 416 else reply.body)
+            if found != due:
+                wrong.append(f"; {headers} got {found} instead of {due}")
+        stage.check("ranges are exact, and never mix versions", not wrong,
+                    f"{len(wrong)} wrong{''.join(wrong[:1])}",
+                    "Range requests. LAST is inclusive and ends with the file. An If-Range of "
+                    "another version gets the whole file.")
+
     def upload(self) -> None:
         stage = self.stage
         stage.step(f"Uploads: {len(self.names)} files of {self.size // MIB} MiB")
@@ -112,7 +142,9 @@ class Store:
         stage.wait_until(lambda: self.has_two_copies(CHUNK_PORTS), "two copies of each chunk")
         chunks = len(self.cluster.locate(self.names))
         stage.check("each file is a chunk on two servers",
-                    set(statuses) == {201} and chunks == len(self.names), f"{chunks} chunks")
+                    set(statuses) == {201} and chunks == len(self.names), f"{chunks} chunks",
+                    "Replication. Each upload must get 201, and leave its file in the mounted "
+                    "directory.")
 
     def has_two_copies(self, servers: Iterable[int]) -> bool:
         return all(len(set(ports) & set(servers)) >= 2 for ports in self.cluster.locate(self.names))
@@ -140,7 +172,8 @@ class Store:
         results = stage.load(download, self.popular, 4)
         cpu_us = cluster.gateway.cpu_us() + cluster.client.cpu_us() - cpu_us
         right = sum(matches for _, matches in results)
-        stage.check("every checksum matches", right == len(results), f"{right} of {len(results)}")
+        stage.check("every checksum matches", right == len(results), f"{right} of {len(results)}",
+                    "Slices. Weir assembles a file from ranges, so each range must be exact.")
         stage.figure("CPU of the gateway and its mount",
                      f"{cpu_us / 1000 / (len(results) * self.size / MIB):.1f} ms per MiB")
         stage.figure("time until each chunk has two copies again",
@@ -155,16 +188,19 @@ class Store:
         right = sum(matches for _, matches in stage.load(self.get, self.popular, 4))
         cpu_us = self.weir.cpu_us() - cpu_us
         stage.check("the cache serves the files that were downloaded", right == len(self.popular),
-                    f"{right} of {len(self.popular)}")
+                    f"{right} of {len(self.popular)}",
+                    "Caching. Weir stores a response with status 200 or 206.")
         stage.figure("Weir's CPU",
                      f"{cpu_us / 1000 / (len(self.popular) * self.size / MIB):.2f} ms per MiB")
         reply, matches = self.get(self.begun, 1000, part // 2)
         stage.check("it serves a range of the slices that it has", matches,
-                    f"status {reply.status}")
+                    f"status {reply.status}",
+                    "Slices. Weir stores the ranges that it has fetched.")
         statuses = [reply.status for reply, _ in stage.load(
             lambda request: self.get(*request), [(self.begun, 3 * part, part), (self.cold, 0, 0)])]
         stage.check("other ranges and files get an error", min(statuses) >= 500,
-                    "statuses {} and {}".format(*statuses))
+                    "statuses {} and {}".format(*statuses),
+                    "The single master. Without it, the gateway cannot find a chunk.")
 
 
 def run(stage: Stage) -> None:
@@ -173,6 +209,7 @@ def run(stage: Stage) -> None:
         raise CaseError("this case needs FUSE, and there is no /dev/fuse: run `modprobe fuse`")
     namespace.address("lo", f"{HOST}/32")
     store = Store(stage)
+    store.probe()
     store.upload()
     store.kill_chunk_server()
     store.kill_master()

@@ -35,7 +35,13 @@ class Shop:
             self.producer.poll(1)
 
     def order(self, user: str) -> Response:
-        """Responds when the order is durable. A buyer who gets no response may order again."""
+        """Task: append the user's name to partition 0 of TOPIC.
+
+        Return status 202 only once the order is durable, and 503 if the log reports an error.
+        self.producer.produce(TOPIC, VALUE, partition=0, on_delivery=CALLBACK) returns at once.
+        Another thread later calls CALLBACK(error, record), where `error` is None on success.
+        Several threads run this function at a time.
+        """
         delivery: queue.SimpleQueue[object] = queue.SimpleQueue()
         self.producer.produce(TOPIC, user, partition=0,
                               on_delivery=lambda error, _: delivery.put(error))
@@ -66,6 +72,12 @@ class Stock:
                     self.decide(record.value().decode())
 
     def decide(self, user: str) -> None:
+        """Task: set self.results[user] for the next order in the log.
+
+        A result is {"state": "sold", "item": N} or {"state": "sold-out"}, and never changes. Items
+        have the numbers from 1 to the initial self.left. The log can have several orders of a
+        user, who gets at most one item.
+        """
         if user in self.results:  # only a user's first order counts
             return
         if self.left > 0:

@@ -6,6 +6,7 @@ import hashlib
 import queue
 import secrets
 import time
+from concurrent.futures import ThreadPoolExecutor, wait
 from dataclasses import dataclass, field
 
 from bench.cases.stage import CaseError, Reply, Stage, percentile
@@ -89,7 +90,9 @@ class Sale:
         statuses = collections.Counter(self.send(greedy, "PUT", "/order").status for _ in range(20))
         stage.check("one user cannot flood the shop",
                     statuses == {202: ORDERS_PER_USER, 429: 20 - ORDERS_PER_USER},
-                    f"{statuses[202]} of 20 orders accepted")
+                    f"{statuses[202]} of 20 orders accepted",
+                    "Rate limits. Weir passes five orders of a user, and the shop must respond to "
+                    "each with 202.")
         self.todo.get()  # this buyer has ordered
         cpu_us, began = self.weir.cpu_us(), time.monotonic()
         for buyer in self.buyers[1:]:
@@ -105,18 +108,30 @@ class Sale:
         stage.step("Failure: kill -9 of Weir, with its queue and its log, at half of the stock")
         self.shop_until(self.items // 2, crash=True)
         self.weir.kill()
-        self.weir.start()
+        with ThreadPoolExecutor(1) as pool:
+            repeat = pool.submit(stage.request, SHOP, "PUT", "/order", None,
+                                 {"Remote-User": self.buyers[0].name})
+            is_early = bool(wait([repeat], 0.2).done) and repeat.result().status == 202
+            self.weir.start()
+        stage.check("no order is acknowledged while the log is down", not is_early,
+                    f"status {repeat.result().status} {'before' if is_early else 'after'} the "
+                    "restart",
+                    "Durability. produce() only queues a record in memory. Wait for its delivery "
+                    "report.")
         waiting, cpu_us = self.room()["waiting"], self.shop.cpu_us()
         before = len(self.orders_ms)
         self.shop_until(len(self.buyers) - 1)
         stage.check("no buyer has to queue again", self.room()["queued"] == 0,
-                    f"{waiting} waited at the restart, {self.room()['queued']} took a new place")
+                    f"{waiting} waited at the restart, {self.room()['queued']} took a new place",
+                    "The waiting room. A buyer's cookie holds the place, so it survives a "
+                    "restart.")
         # Each buyer's turn comes after those of all earlier ones.
         early = [buyer for buyer in self.buyers
                  if buyer.admitted < self.began + (buyer.number - BURST) / RATE]
         seconds = max(buyer.admitted for buyer in self.buyers) - self.began
         stage.check("no buyer is admitted before their turn", not early,
-                    f"{len(early)} early; {len(self.buyers)} admitted in {seconds:.1f} s")
+                    f"{len(early)} early; {len(self.buyers)} admitted in {seconds:.1f} s",
+                    "The waiting room's rate and burst in weir.yaml.")
         busiest = collections.Counter(int(buyer.admitted - self.began) for buyer in self.buyers)
         stage.figure("admissions in a second", f"median {percentile(busiest.values(), 50):.0f}, "
                                                f"maximum {max(busiest.values())}")
@@ -139,11 +154,12 @@ class Sale:
         return users
 
     def item_of(self, buyer: Buyer) -> int | None:
-        def decision() -> dict[str, int]:
-            result = dict(self.send(buyer, "GET", "/order").json())
-            return {} if result["state"] == "pending" else result
+        item: int | None = self.send(buyer, "GET", "/order").json().get("item")
+        return item
 
-        return self.stage.wait_until(decision, f"the result of {buyer.name}").get("item")
+    def is_decided(self, name: str) -> bool:
+        return bool(self.stage.request(STOCK, "GET", "/order", None,
+                                       {"Remote-User": name}).json()["state"] != "pending")
 
     def audit(self) -> None:
         stage = self.stage
@@ -152,15 +168,24 @@ class Sale:
         users = list(dict.fromkeys(orders))
         stage.check("every acknowledged order is in the log",
                     set(users) == {buyer.name for buyer in self.buyers},
-                    f"{len(orders)} orders of {len(users)} buyers")
+                    f"{len(orders)} orders of {len(users)} buyers",
+                    "Durability. Each 202 needs a record in the log, whose value is the user's "
+                    "name.")
+        stage.eventually(lambda: all(map(self.is_decided, users[-1:])))
+        pending = stage.load(self.is_decided, users, CLIENTS).count(False)
+        stage.check("every buyer has a result", pending == 0, f"{pending} pending",
+                    "The state machine. A buyer who comes too late needs a result too.")
         items = stage.load(self.item_of, self.buyers, CLIENTS)
         sold = {buyer.name: item for buyer, item in zip(self.buyers, items) if item}
         stage.check("no item is oversold", sorted(sold.values()) == list(range(1, self.items + 1)),
                     f"{len(set(sold.values()))} items to {len(sold)} buyers, "
-                    f"{items.count(None)} told that it is sold out")
-        last = max(buyer.number for buyer in self.buyers if buyer.name in sold)
+                    f"{items.count(None)} told that it is sold out",
+                    "Idempotence. A repeated order must change nothing, and each number from 1 to "
+                    "the stock is sold once.")
+        last = max((buyer.number for buyer in self.buyers if buyer.name in sold), default=-1)
         stage.check("the first buyers in the log get them", set(sold) == set(users[:self.items]),
-                    f"the latest of them was arrival {last + 1}")
+                    f"the latest of them was arrival {last + 1}",
+                    "Total order. Only the position in the log may decide who gets an item.")
 
 
 def run(stage: Stage) -> None:

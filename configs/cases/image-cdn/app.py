@@ -1,9 +1,6 @@
 """The origin of an image CDN. It signs links, renders images, and purges a photo that changes.
 
-    app.py ADDRESS SIGNING-KEYS CACHE...
-
-List the shields before the edges. An edge that was purged first could fetch the old image again
-from its shield, and would then keep it.
+    app.py ADDRESS SIGNING-KEYS EDGE,... SHIELD,...
 """
 
 import collections
@@ -37,6 +34,7 @@ def render(photo: int, version: int, width: int) -> bytes:
 
 
 def purge(cache: str, tag: str) -> bool:
+    """Removes every object with this tag from one cache. Returns whether the cache confirmed."""
     with closing(http.client.HTTPConnection(cache, timeout=30)) as connection:
         try:
             connection.request("PURGE", "/", headers={"Surrogate-Key": tag})
@@ -46,14 +44,20 @@ def purge(cache: str, tag: str) -> bool:
 
 
 class Origin:
-    def __init__(self, keys: Path, caches: list[str]) -> None:
+    def __init__(self, keys: Path, edges: list[str], shields: list[str]) -> None:
         self.key_id, self.secret = keys.read_text(encoding="ascii").split()[0].split(":")
-        self.caches = caches
+        self.edges, self.shields = edges, shields
         self.versions: collections.Counter[int] = collections.Counter()
         self.renders = 0
         self.lock = threading.Lock()
 
     def sign(self, host: str, path: str, seconds: int) -> str:
+        """Task: return a link to `path` that expires in `seconds`.
+
+        The link is TARGET&signature=MAC, and TARGET is PATH?expires=UNIX-SECONDS&key-id=KEY-ID.
+        MAC is the hexadecimal HMAC-SHA256 of three lines, without a final newline: GET, the host in
+        lower case, and TARGET. Its key is the text of self.secret.
+        """
         target = f"{path}?expires={int(time.time()) + seconds}&key-id={self.key_id}"
         mac = hmac.new(self.secret.encode(), f"GET\n{host.lower()}\n{target}".encode(), "sha256")
         return f"{target}&signature={mac.hexdigest()}"
@@ -67,15 +71,31 @@ class Origin:
     def image(self, photo: int, width: int) -> Response:
         with self.lock:
             self.renders += 1
-        return Response(200, render(photo, self.versions[photo], width), {
-            "Content-Type": "image/png", "Surrogate-Key": f"photo-{photo}",
-            # Browsers cannot be purged, so they get a shorter lifetime than the caches.
-            "Cache-Control": "public, max-age=60, s-maxage=86400"})
+        return Response(200, render(photo, self.versions[photo], width),
+                        {"Content-Type": "image/png"} | self.cache_headers(photo))
+
+    def cache_headers(self, photo: int) -> dict[str, str]:
+        """Task: return the headers that control the caching of each size of a photo.
+
+        By Cache-Control, shared caches keep an image for a day, and browsers for a minute.
+        Surrogate-Key has the image's tag, a word by which purge() finds it.
+        """
+        return {"Surrogate-Key": f"photo-{photo}",
+                "Cache-Control": "public, max-age=60, s-maxage=86400"}
+
+    def invalidate(self, photo: int) -> list[str]:
+        """Task: remove a replaced photo, and no other, from self.edges and self.shields.
+
+        Return the caches that did not confirm. Viewers keep requesting the photo meanwhile. An edge
+        fetches what it lacks from a shield, and a shield from this origin.
+        """
+        # An edge that was purged first could fetch the old image again, and would then keep it.
+        return [cache for cache in self.shields + self.edges if not purge(cache, f"photo-{photo}")]
 
     def replace(self, photo: int) -> Response:
         with self.lock:
             self.versions[photo] += 1
-        missed = [cache for cache in self.caches if not purge(cache, f"photo-{photo}")]
+        missed = self.invalidate(photo)
         return Response(200, {"version": self.versions[photo], "not-purged": missed})
 
     def handle(self, request: Request) -> Response:
@@ -92,4 +112,5 @@ class Origin:
 
 
 if __name__ == "__main__":
-    serve(sys.argv[1], Origin(Path(sys.argv[2]), sys.argv[3:]).handle)
+    address, keys_file, edge_list, shield_list = sys.argv[1:]
+    serve(address, Origin(Path(keys_file), edge_list.split(","), shield_list.split(",")).handle)

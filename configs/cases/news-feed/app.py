@@ -22,6 +22,8 @@ from configs.cases.service import Request, Response, serve
 
 PAGE = 20
 ID_END = 1 << 63
+# A row of `follows` says that `user` follows `author`. A post is `pushed` (1) or not (0), and an
+# author is `pulled` (1) from the first post that was not pushed.
 # The log is the durable copy. A power failure may undo the last transactions, with their offset.
 SCHEMA = """
     PRAGMA journal_mode = WAL;
@@ -86,14 +88,24 @@ class Writer:
             self.db.executemany("INSERT OR IGNORE INTO inbox VALUES (?, ?)",
                                 ((user, post) for user in users))
 
-    def post(self, post: int, author: int, text: str, posted_ms: int) -> None:
+    def fan_out(self, post: int, author: int) -> bool:
+        """Task: push a new post if its author has at most self.limit followers.
+
+        A push adds one row to `inbox` for each follower. Otherwise, mark the author as `pulled`.
+        Return whether the post was pushed. The author has a row in `authors`. The caller stores
+        the post, and commits the transaction of self.db.
+        """
         followers, = self.db.execute("SELECT followers FROM authors WHERE id = ?",
                                      (author,)).fetchone()
-        if pushed := followers <= self.limit:
-            self.db.execute("INSERT INTO inbox SELECT user, ? FROM follows WHERE author = ?",
-                            (post, author))
-        else:
+        if followers > self.limit:
             self.db.execute("UPDATE authors SET pulled = 1 WHERE id = ?", (author,))
+            return False
+        self.db.execute("INSERT INTO inbox SELECT user, ? FROM follows WHERE author = ?",
+                        (post, author))
+        return True
+
+    def post(self, post: int, author: int, text: str, posted_ms: int) -> None:
+        pushed = self.fan_out(post, author)
         self.db.execute("INSERT INTO posts VALUES (?, ?, ?, ?, ?)",
                         (post, author, text, pushed, 1000 * time.time() - posted_ms))
 
@@ -121,16 +133,28 @@ class Reader:
         self.db = sqlite3.connect(database, timeout=60, check_same_thread=False)
         self.lock = threading.Lock()
 
-    def feed(self, user: int) -> dict[str, object]:
-        """Merges the inbox with one list for each pulled author. In a sharded store, each list
-        would be a request to another server."""
+    def fetch_lists(self, user: int) -> list[list[int]]:
+        """Task: return the lists of post IDs from which merge() makes the user's feed.
+
+        One list is the inbox, even if it is empty. Each pulled author whom the user follows adds a
+        list of the posts that were not pushed. No list needs more than PAGE posts. In a sharded
+        store, each list would be a request to another server.
+        """
         lists = [self.db.execute("SELECT post FROM inbox WHERE user = ? "
                                  "ORDER BY post DESC LIMIT ?", (user, PAGE)).fetchall()]
         for author, in self.db.execute("SELECT author FROM follows JOIN authors ON id = author "
                                        "WHERE user = ? AND pulled", (user,)).fetchall():
             lists.append(self.db.execute("SELECT id FROM posts WHERE author = ? AND pushed = 0 "
                                          "ORDER BY id DESC LIMIT ?", (author, PAGE)).fetchall())
-        newest = heapq.nlargest(PAGE, (post for rows in lists for post, in rows))
+        return [[post for post, in rows] for rows in lists]
+
+    def merge(self, lists: list[list[int]]) -> list[int]:
+        """Task: return the IDs of the PAGE newest posts. A newer post has a higher ID."""
+        return heapq.nlargest(PAGE, (post for posts in lists for post in posts))
+
+    def feed(self, user: int) -> dict[str, object]:
+        lists = self.fetch_lists(user)
+        newest = self.merge(lists)
         posts = self.db.execute("SELECT id, author, text FROM posts WHERE id IN (SELECT value "
                                 "FROM json_each(?)) ORDER BY id DESC", (json.dumps(newest),))
         return {"posts": posts.fetchall(), "lists": len(lists)}

@@ -92,21 +92,29 @@ class Site:
         feeds = [reply.json() for reply in self.stage.load(
             lambda user: self.stage.request(FRONT, "GET", f"/feeds/{user}"), users)]
         cpu_ms = (self.feeds.cpu_us() - cpu_us) / 1000
-        right = sum([post for post, _, _ in feed["posts"]] == heapq.nlargest(PAGE, (
-            post for author in self.network.following[user] for post in self.posts[author]))
-            for user, feed in zip(users, feeds))
-        self.stage.check(claim, right == len(users), f"{right} of {len(users)}")
+        wrong = []
+        for user, feed in zip(users, feeds):
+            found, due = [post for post, _, _ in feed["posts"]], heapq.nlargest(PAGE, (
+                post for author in self.network.following[user] for post in self.posts[author]))
+            if found != due:
+                wrong.append(f"; user {user} got {found} instead of {due}")
+        self.stage.check(claim, not wrong,
+                         f"{len(users) - len(wrong)} of {len(users)}{''.join(wrong[:1])}",
+                         "Merging. A feed has the newest posts of the inbox and of all pulled "
+                         "authors together, so each list must have its own newest.")
         return sum(feed["lists"] for feed in feeds) / len(users), cpu_ms / len(users)
 
     def measure(self, expected: tuple[int, int, int]) -> None:
         stage, active = self.stage, list(self.network.active)
-        rows, post_ms = self.publish(active * stage.pick(1, 3))
+        rows, post_ms = self.publish(active * 3)
         star_rows, star_ms = self.publish([STAR] * 3)
         delay_ms = percentile((self.delay_after_star() for _ in range(3)), 50)
         lists, read_ms = self.read(active * stage.pick(1, 3), "feeds have the newest posts")
         stage.check("the work is as predicted", (rows, star_rows, lists) == expected,
                     f"{rows:.0f} inbox rows per post, {star_rows:.0f} per star post, "
-                    f"{lists:.0f} lists per read")
+                    f"{lists:.0f} lists per read",
+                    "Push against pull. This strategy needs {}, {} and {}. Push only up to the "
+                    "limit, and fetch lists only of pulled authors.".format(*expected))
         stage.figure("CPU", f"{post_ms:.2f} ms per post, {star_ms:.1f} ms per star post, "
                      f"{read_ms:.2f} ms per read")
         stage.figure("delay of the post after the star's", f"{delay_ms:.0f} ms")
@@ -120,12 +128,15 @@ class Site:
         authors = network.active[:stage.pick(10, 100)]
         stage.load(self.post, authors)
         stage.check("authors can still post", self.backlog() >= len(authors),
-                    f"{self.backlog()} posts wait in the log")
+                    f"{self.backlog()} posts wait in the log",
+                    "Decoupling. The intake needs only the log.")
         self.feeds.start()
         self.catch_up()
         added, due = self.inbox_rows() - rows, 3 * len(network.users) + len(authors) * network.fans
         stage.check("after a restart, each follower gets each post once", added == due,
-                    f"{added} inbox rows of {due}")
+                    f"{added} inbox rows of {due}",
+                    "Atomicity. The inbox rows must commit together with the offset, so the "
+                    "fan-out must not commit by itself.")
         self.read([*network.active, *network.users[-len(network.active):]], "feeds are complete")
 
 

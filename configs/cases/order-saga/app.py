@@ -42,6 +42,7 @@ class Service:
         self.lock = threading.Lock()
 
     def send(self, topic: str, message: Message, deliver_at_ms: int = 0) -> None:
+        """Adds a message to the outbox, in the handler's transaction."""
         self.db.execute("INSERT INTO outbox VALUES (NULL, ?, ?, ?)",
                         (topic, json.dumps(message), deliver_at_ms))
 
@@ -74,6 +75,7 @@ class Service:
                                     (records[-1].offset() + 1,))
 
     def load(self, order: str) -> tuple[str | None, Any]:
+        """Returns what store() last got for the order, or (None, None)."""
         row = self.db.execute("SELECT state, needs FROM orders WHERE id = ?", (order,)).fetchone()
         return (row[0], json.loads(row[1])) if row else (None, None)
 
@@ -85,11 +87,21 @@ class Step(Service):
     """Takes an amount from an account: units of an item, a customer's money, a region's parcels."""
 
     def take(self, account: str, amount: int) -> bool:
+        """Returns False, and takes nothing, if the account has too little. A negative amount gives
+        back."""
         return self.db.execute("UPDATE balances SET amount = amount - ? "
                                "WHERE account = ? AND amount >= ?",
                                (amount, account, amount)).rowcount == 1
 
     def on_command(self, command: Message) -> None:
+        """Task: perform {"order": ID, "action": "do" or "undo", "need": [ACCOUNT, AMOUNT]}.
+
+        `do` takes the amount if it can, and sends this to the topic `replies`:
+        {"order": ID, "from": self.name, "result": "done" or "refused"}.
+        `undo` gives back whatever the order has taken, and sends nothing.
+        Store the order's state as `done`, `refused`, or `undone` once it has given something back.
+        Any command can arrive again, also a `do` after its `undo`.
+        """
         order, (account, amount) = command["order"], command["need"]
         state, _ = self.load(order)
         if command["action"] == "do" and state is None:
@@ -107,17 +119,26 @@ class Shop(Service):
     """An order's state is the step that it waits for, or `completed`, or `cancelled: REASON`."""
 
     def enter(self, order: str, state: str, needs: Message) -> None:
+        """Stores and publishes the state. If it is a step, that step gets its `do`."""
         self.store(order, state, needs)
         self.send("orders", {"order": order, "state": state})
         if state in STEPS:
             self.send(state, {"order": order, "action": "do", "need": needs[state]})
 
     def cancel(self, order: str, reason: str, needs: Message, steps: list[str]) -> None:
+        """Ends the order, and sends an `undo` to each of `steps`."""
         self.enter(order, f"cancelled: {reason}", needs)
         for step in reversed(steps):
             self.send(step, {"order": order, "action": "undo", "need": needs[step]})
 
     def on_reply(self, reply: Message) -> None:
+        """Task: advance an order through STEPS to `completed`, with load(), enter() and cancel().
+
+        `reply` is a step's reply, or {"order": ID, "from": "deadline"}. A refusal cancels the order
+        with the step's name as the reason. A deadline cancels it with the reason `timeout`, unless
+        it has reached shipping. A cancelled order must end up holding nothing.
+        Any reply can arrive late, or again.
+        """
         order = reply["order"]
         state, needs = self.load(order)
         if state is None or state not in STEPS:

@@ -90,6 +90,16 @@ class Saga:
     def balances(self) -> dict[str, dict[str, int]]:
         return {step: dict(self.sql(step, "SELECT * FROM balances")) for step in STEPS}
 
+    def check_ended(self, claim: str) -> None:
+        states = self.states()
+        waiting = collections.Counter(state for state in states.values() if state in STEPS)
+        completed = sum(state == "completed" for state in states.values())
+        self.stage.check(claim, states.keys() == self.orders.keys() and not waiting
+                         and completed > 0, f"{completed} of {len(self.orders)} completed" +
+                         "".join(f", {count} wait for {step}" for step, count in waiting.items()),
+                         "Orchestration. Each first `do` needs a reply, and the reply of the "
+                         "awaited step must advance or cancel the order.")
+
     def steady(self) -> None:
         stage, names = self.stage, self.new_orders(self.stage.pick(60, 10000))
         stage.step(f"No failure: {len(names)} orders from 8 clients")
@@ -102,6 +112,7 @@ class Saga:
             f"{name} {(program.cpu_us() - before[name]) / len(names):.0f} us"
             for name, program in self.programs.items()))
         stage.figure("records per order", f"{sum(self.ends().values()) / len(names):.1f}")
+        self.check_ended("every order ends")
 
     def kill_each(self) -> None:
         stage, count = self.stage, self.stage.pick(20, 1000)
@@ -118,13 +129,12 @@ class Saga:
             self.place_all([name for name, done in zip(names, placed) if not done])
             self.settle()
         outcomes = collections.Counter(self.states().values())
-        stage.check("every order ends",
-                    self.states().keys() == self.orders.keys() and not outcomes.keys() & {*STEPS}
-                    and outcomes["completed"] > 0,
-                    f"{outcomes['completed']} of {len(self.orders)} completed")
+        self.check_ended("every order still ends")
         stage.check("each step refuses some", all(outcomes[f"cancelled: {step}"] for step in STEPS),
                     ", ".join(f"{reason} {outcomes[f'cancelled: {reason}']}"
-                              for reason in (*STEPS, "timeout")))
+                              for reason in (*STEPS, "timeout")),
+                    "Refusals. A step whose account is short replies `refused`, and its name "
+                    "becomes the reason for the cancellation.")
 
     def outage(self) -> None:
         stage, payment = self.stage, self.programs["payment"]
@@ -133,17 +143,41 @@ class Saga:
         stage.step(f"Timeouts: payment stays down past the deadlines of {len(names)} orders")
         payment.kill()
         self.place_all(names)
-        stage.wait_until(lambda: not {*self.states().values()} & {*STEPS}, "the deadlines")
+        stage.eventually(lambda: not {*self.states().values()} & {*STEPS})
         payment.start()
         self.settle()
         states, charges = self.states(), dict(self.sql("payment", "SELECT id, state FROM orders"))
         late = collections.Counter(charges.get(name) for name in names)
         cancelled = sum(states[name] == "cancelled: timeout" for name in names)
         stage.check("the delay topic cancels them", cancelled == len(names) and not late["done"],
-                    f"{cancelled} cancelled, {late['undone']} late charges refunded")
+                    f"{cancelled} cancelled, {late['undone']} late charges refunded, "
+                    f"{late['done']} kept",
+                    "Timeouts. A deadline cancels a waiting order. The silent step may still act, "
+                    "so it needs an undo too.")
+
+    def late_parcels(self) -> None:
+        stage, shipping = self.stage, self.programs["shipping"]
+        names = self.new_orders(10, item="item0", customer="customer0", region="region0",
+                                **{"timeout-ms": HOUR_MS})
+        stage.step(f"Timeouts: the deadlines of {len(names)} orders pass while shipping is down")
+        shipping.kill()
+        self.place_all(names)
+        stage.eventually(lambda: [*self.states().values()].count("shipping") == len(names))
+        producer = log.producer(stage.address(BROKER))
+        for name in names:
+            producer.produce("replies", json.dumps({"order": name, "from": "deadline"}))
+        producer.flush(60)
+        shipping.start()
+        self.settle()
+        completed = sum(state == "completed" for name, state in self.states().items()
+                        if name in names)
+        stage.check("the shop waits for the parcels", completed == len(names),
+                    f"{completed} of {len(names)} completed",
+                    "The point of no return. A parcel cannot be recalled, so no deadline may "
+                    "cancel an order that has reached shipping.")
 
     def repeat_all(self) -> None:
-        stage, before = self.stage, (self.states(), self.balances())
+        stage, states, balances = self.stage, self.states(), self.balances()
         stage.step("Repeats: every command and reply is appended to its topic again")
         producer, ends = log.producer(stage.address(BROKER)), self.ends()
         left = {topic: ends[topic] for topic in INPUTS.values()}
@@ -159,8 +193,13 @@ class Saga:
             stage.wait_until(copy, "the copies")
         self.settle()
         repeats = sum(self.ends().values()) - sum(ends.values())
-        stage.check("nothing changes", repeats > 0 and before == (self.states(), self.balances()),
-                    f"{repeats} repeats")
+        orders = len(self.states().items() - states.items())
+        accounts = sum(len(now.items() - balances[step].items())
+                       for step, now in self.balances().items())
+        stage.check("nothing changes", repeats > 0 and orders == accounts == 0,
+                    f"{repeats} repeats changed {orders} orders and {accounts} accounts",
+                    "Idempotence. Each handler must compare a message with the order's stored "
+                    "state, and ignore one that does not fit.")
 
     def audit(self) -> None:
         """Compares each database with the requests that the clients sent."""
@@ -178,7 +217,9 @@ class Saga:
             (undone,), = self.sql(step, "SELECT count(*) FROM orders WHERE state = 'undone'")
             self.stage.check(f"{step} balances",
                              balances == expected[step] and min(balances.values()) >= 0,
-                             f"{taken} {UNITS[step]} taken, {owed} ordered, {undone} compensations")
+                             f"{taken} {UNITS[step]} taken, {owed} ordered, {undone} compensations",
+                             "Compensation. A cancelled order must give back what each step took, "
+                             "exactly once, and nothing that a step refused.")
 
     def rebuild_view(self) -> None:
         stage, view = self.stage, self.programs["view"]
@@ -189,7 +230,8 @@ class Saga:
         seconds, states = time.monotonic() - began, self.states()
         seen = stage.request(FRONT, "GET", "/orders").json()
         stage.check("its first response equals the shop's database", seen == states,
-                    f"{len(seen)} orders from {self.ends()['orders']} records in {seconds:.1f} s")
+                    f"{len(seen)} orders from {self.ends()['orders']} records in {seconds:.1f} s",
+                    "The read model. It sees only the states that enter() has published.")
 
 
 def run(stage: Stage) -> None:
@@ -197,6 +239,7 @@ def run(stage: Stage) -> None:
     saga.steady()
     saga.kill_each()
     saga.outage()
+    saga.late_parcels()
     saga.repeat_all()
     saga.audit()
     saga.rebuild_view()

@@ -10,7 +10,6 @@ a long pause, as in a garbage collection. A rider names its geohash cell in the 
 
 import collections
 import json
-import signal
 import sys
 import threading
 import time
@@ -24,6 +23,7 @@ from configs.cases.service import Request, Response, serve
 
 TOPIC, INDEX, BUSY = "positions", "drivers", "busy"
 CELL_LENGTH = 5  # about 5 km by 3 km in central Europe
+BASE32 = "0123456789bcdefghjkmnpqrstuvwxyz"
 RADIUS_M = 3000
 LEASE_MS = 3000
 DEMAND_SECONDS = 300
@@ -31,12 +31,15 @@ BASE_CENTS, SURGE_MAX = 500, 3
 
 
 def geohash(latitude: float, longitude: float) -> str:
-    """Interleaves the bits of both coordinates, so that places in one cell share a prefix."""
+    """Task: return a place's cell, of CELL_LENGTH characters. (57.649, 10.407) is in `u4pru`.
+
+    Each bit halves a range, and is 1 for the upper half. The bits alternate between the longitude
+    (-180 to 180), which is first, and the latitude (-90 to 90). Five bits select one of BASE32.
+    """
     bits = 5 * CELL_LENGTH
     x, y = int((longitude + 180) / 360 * 2 ** bits), int((latitude + 90) / 180 * 2 ** bits)
     mixed = "".join(a + b for a, b in zip(f"{x:0{bits}b}", f"{y:0{bits}b}"))
-    return "".join("0123456789bcdefghjkmnpqrstuvwxyz"[int(mixed[at:at + 5], 2)]
-                   for at in range(0, bits, 5))
+    return "".join(BASE32[int(mixed[at:at + 5], 2)] for at in range(0, bits, 5))
 
 
 def parse_place(value: Any) -> tuple[str, float, float]:
@@ -78,8 +81,8 @@ def index(broker: str, address: str) -> None:
 
 
 class Matcher:
-    def __init__(self, name: str, store: Any, control_plane: ControlPlane, paused: str) -> None:
-        self.name, self.store, self.call, self.paused = name, store, control_plane.call, paused
+    def __init__(self, name: str, store: Any, control_plane: ControlPlane) -> None:
+        self.name, self.store, self.call = name, store, control_plane.call
         self.demand: dict[str, collections.deque[float]] = collections.defaultdict(
             collections.deque)  # the times of each cell's recent requests
         self.lock = threading.Lock()
@@ -100,9 +103,21 @@ class Matcher:
             return round(BASE_CENTS * min(SURGE_MAX, max(1, len(times) / max(supply, 1))))
 
     def assign(self, driver: str, rider: str, lease: int) -> bool:
-        """Matchers of neighbouring cells see the same drivers, so each driver has a lock.
+        """Task: put the rider into the key rides/DRIVER, and return True, unless it has a rider.
 
-        Raises TimeoutError if the lease has expired.
+        Matchers of neighbouring cells see the same drivers, so take the lock drivers/DRIVER first.
+        Return False if the driver is locked or assigned. Raise TimeoutError if the lease has
+        expired, which can happen at any moment. The caller releases the lock. Add an assigned
+        driver to BUSY with self.store.sadd().
+
+        The second argument of self.call() has the errors for which it returns None:
+
+            self.call("lock.acquire", ("held", "not-found"), lock=NAME, lease=lease)["token"]
+            self.call("lease.get", "not-found", lease=lease)
+            self.call("key.get", "not-found", key=KEY)
+            self.call("key.put", "fenced", key=KEY, value=TEXT)
+
+        With lock=NAME and token=TOKEN, a put is `fenced` unless that token still holds the lock.
         """
         lock, key = f"drivers/{driver}", f"rides/{driver}"
         held = self.call("lock.acquire", ("held", "not-found"), lock=lock, lease=lease)
@@ -110,9 +125,6 @@ class Matcher:
             raise TimeoutError
         if not held or self.call("key.get", "not-found", key=key):
             return False
-        if rider == self.paused:
-            self.paused = ""
-            signal.raise_signal(signal.SIGSTOP)
         # No check here could help, because a pause may follow it. The store checks the token.
         if not self.call("key.put", "fenced", key=key, value=rider, lock=lock, token=held["token"]):
             raise TimeoutError
@@ -156,7 +168,7 @@ if __name__ == "__main__":
         case ["index", kafka, geo]:
             index(kafka, geo)
         case ["matcher", listen, geo, api, token_file, *pause]:
-            serve(listen, Matcher(listen, connect(geo), ControlPlane(api, token_file),
-                                  "".join(pause)).handle)
+            serve(listen, Matcher(listen, connect(geo),
+                                  ControlPlane(api, token_file, *pause)).handle)
         case _:
             sys.exit(__doc__)

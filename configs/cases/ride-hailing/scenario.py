@@ -8,7 +8,6 @@ import random
 import runpy
 import signal
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 from typing import Any
 
 from bench.cases.stage import ControlPlane, Program, Reply, Stage
@@ -74,6 +73,17 @@ class City:
     def quote(self, place: Place) -> Any:
         return self.post("/quotes", "visitor", place).json()
 
+    def name_cells(self) -> None:
+        self.stage.step("Cells: riders all over the world ask for a price")
+        places = [(self.chance.uniform(-80, 80), self.chance.uniform(-179, 179)) for _ in range(20)]
+        wrong = [place for place in places if self.post("/quotes", "visitor", place).status != 200]
+        self.stage.check("the matchers compute the riders' cells", not wrong,
+                         f"{len(places) - len(wrong)} of {len(places)}" + "".join(
+                             f"; {place} is in {self.app['geohash'](*place)}"
+                             for place in wrong[-1:]),
+                         "Geohashes. Interleave the bits of both coordinates, beginning with the "
+                         "longitude.")
+
     def drive(self) -> None:
         stage, count = self.stage, self.stage.pick(200, 3000)
         stage.step(f"Positions: {count} drivers in 16 cells report three times")
@@ -89,7 +99,8 @@ class City:
         right = sum(bool(place) and distance_m(place[::-1], last) < PRECISION_M
                     for place, last in zip(found, self.drivers.values()))
         stage.check("the index has each driver's last position", right == count,
-                    f"{right} of {count}")
+                    f"{right} of {count}",
+                    "Ordering by key. One driver's positions must share a partition.")
 
     def ride_at_edges(self) -> None:
         stage, count, cell_of = self.stage, self.stage.pick(20, 300), self.app["geohash"]
@@ -104,7 +115,8 @@ class City:
             crossings += cell_of(*found) != cell_of(*place)
         stage.check("each gets the driver that a brute-force search finds",
                     right == count and crossings > 0,
-                    f"{right} of {count}, {crossings} from another cell")
+                    f"{right} of {count}, {crossings} from another cell",
+                    "Assignments. A free driver must be accepted, and an assigned one refused.")
         stage.figure("the control plane's CPU per ride",
                      f"{(self.control.cpu_us() - cpu_us) / count / 1000:.1f} ms")
 
@@ -117,13 +129,17 @@ class City:
         results = stage.load(self.ride, [self.near(stadium, 0.1) for _ in range(3 * count)])
         drivers = [result["driver"] for result in results if result["driver"]]
         stage.check("each driver gets one rider", len(drivers) == len(set(drivers)) == count,
-                    f"{len(drivers)} rides with {len(set(drivers))} drivers")
+                    f"{len(drivers)} rides with {len(set(drivers))} drivers",
+                    "Mutual exclusion. Read and write the driver's key only while you hold the "
+                    "lock.")
         matchers = collections.Counter(result["matcher"] for result in results)
         stage.check("one matcher sees the whole demand", len(matchers) == 1,
-                    f"{max(matchers.values())} of {len(results)} requests")
+                    f"{max(matchers.values())} of {len(results)} requests",
+                    "Consistent hashing. Weir sends each cell to one matcher.")
         prices = before, self.quote(stadium)["cents"], self.quote((LAT, LON - 1.5 * CELL))["cents"]
         stage.check("the price rises only there", prices[0] == prices[2] < prices[1],
-                    "from {} to {} cents, and {} elsewhere".format(*prices))
+                    "from {} to {} cents, and {} elsewhere".format(*prices),
+                    "Supply. The price counts the drivers that are not in BUSY.")
 
     def find_border(self) -> tuple[Place, Place]:
         """Returns two close places, far from all drivers, whose cells have different matchers."""
@@ -138,29 +154,32 @@ class City:
         stage, (west, east) = self.stage, self.find_border()
         stage.step("Failure: a matcher pauses with a driver's lock, until its lease has expired")
         self.report({"near": west, "far": (west[0] + 0.2 * CELL, west[1])})
-        matcher = self.matchers[self.quote(west)["matcher"]].process
+        matcher = self.matchers[self.quote(west)["matcher"]]
         with ThreadPoolExecutor(1) as pool:
             sleeper = pool.submit(self.ride, west, PAUSED)
             try:
-                stage.wait_until(lambda: "\tT " in Path(f"/proc/{matcher.pid}/status").read_text(),
-                                 "the pause")
+                stage.wait_until(lambda: matcher.is_paused() or sleeper.done(), "the pause")
                 stage.wait_until(lambda: "drivers/near" not in self.control.ctl("lock", "list"),
                                  "the end of the lease")
                 other = self.ride(east)
             finally:
-                matcher.signal(signal.SIGCONT)
+                matcher.process.signal(signal.SIGCONT)
         late = sleeper.result()
         stage.check("its late write is refused, and its rider gets the next driver",
                     (other["driver"], late["driver"]) == ("near", "far"),
                     f"{other['driver']} and {late['driver']}, "
-                    f"{late['expired_leases']} lease expired")
+                    f"{late['expired_leases']} lease expired",
+                    "Fencing tokens. A pause can follow any check of the lease, so the store "
+                    "itself must refuse the write.")
         stage.check("no driver has two riders", len(set(self.rides)) == len(self.rides),
-                    f"{len(self.rides)} rides with {len(set(self.rides))} drivers")
+                    f"{len(self.rides)} rides with {len(set(self.rides))} drivers",
+                    "Fencing tokens. A lock alone does not stop a holder whose lease has expired.")
 
 
 def run(stage: Stage) -> None:
     stage.isolate("redis-server")
     city = City(stage)
+    city.name_cells()
     city.drive()
     city.ride_at_edges()
     city.rush()

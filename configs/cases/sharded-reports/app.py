@@ -11,10 +11,12 @@ DATABASE is HOST:PORT of Weir's listener. A transfer kills itself at the CRASH-P
 """
 
 import json
+import re
 import signal
 import sys
 import threading
 import uuid
+from collections.abc import Callable
 from contextlib import closing
 from typing import Any
 
@@ -29,10 +31,15 @@ COLUMNS = "tenant int NOT NULL, id bigint NOT NULL, cents bigint NOT NULL"
 # With the partition key in GROUP BY, each shard returns one row for each of its tenants.
 TOTALS = "SELECT tenant, count(*), sum(cents) FROM orders GROUP BY tenant"
 TENANT_TOTAL = "SELECT tenant, count(*), sum(cents) FROM orders WHERE tenant = {:d} GROUP BY tenant"
+# A transfer crashes after this many of these statements on the shards.
+CRASH_POINTS = {"prepared": ("PREPARE TRANSACTION", 2), "half-committed": ("COMMIT", 1)}
 
 
 class Session:
-    """A session through Weir, which selects the server by the name of the database."""
+    """A session through Weir, which selects the server by the name of the database.
+
+    session("... %s", value) runs SQL. Each call commits, unless a BEGIN has opened a transaction.
+    """
 
     def __init__(self, address: str, database: str) -> None:
         host, _, port = address.rpartition(":")
@@ -79,15 +86,24 @@ def setup(address: str) -> None:
 
 
 def move(address: str, tenant: int, shard: str) -> None:
-    """Copies the rows while writes continue. Only the rest is copied under a lock.
-
-    Orders never change, so a copy can be repeated. The old table stays, for the operator to drop.
-    """
+    """The old table stays, for the operator to drop."""
     coordinator = Session(address, COORDINATOR)
     (old,), = coordinator("""SELECT relname FROM pg_class
                              WHERE pg_get_expr(relpartbound, oid) = %s""",
                           f"FOR VALUES IN ({tenant})")
-    new = create_table(address, coordinator, tenant, shard)
+    switch_partition(coordinator, tenant, old, create_table(address, coordinator, tenant, shard))
+
+
+def switch_partition(coordinator: Session, tenant: int, old: str, new: str) -> None:
+    """Task: copy the table `old` to `new`, and make `new` the tenant's partition of `orders`.
+
+    Clients keep inserting into `orders`. No insert may fail or be lost, and inserts should wait
+    only briefly. Rows never change, and a table refuses a repeated ID. These statements help:
+
+        LOCK TABLE orders      (inserts wait until the transaction ends)
+        ALTER TABLE orders DETACH PARTITION old
+        ALTER TABLE orders ATTACH PARTITION new FOR VALUES IN (tenant)
+    """
     copy = f"INSERT INTO {new} SELECT * FROM {old} EXCEPT SELECT * FROM {new}"
     coordinator(copy)
     # postgres_fdw commits on the shard first. If the coordinator then fails, nothing has moved.
@@ -99,30 +115,52 @@ def move(address: str, tenant: int, shard: str) -> None:
                     COMMIT""")
 
 
+def commit_both(coordinator: Session, shards: list[Callable[..., Any]], name: str) -> None:
+    """Task: commit the open transactions of two shards' sessions, or let recover() undo both.
+
+    The process can die after any statement. A transaction survives its session after
+    `PREPARE TRANSACTION 'name'`, until `COMMIT PREPARED 'name'` or `ROLLBACK PREPARED 'name'`.
+    Each of these needs a call of its own. `name` is unique. The coordinator has the table
+    `committed (transfer text)`.
+    """
+    for shard in shards:
+        shard("PREPARE TRANSACTION %s", name)
+    # This row is the decision. From here on, the transfer must complete.
+    coordinator("INSERT INTO committed VALUES (%s)", name)
+    for shard in shards:
+        shard("COMMIT PREPARED %s", name)
+
+
 def transfer(address: str, protocol: str, shards: list[str], cents: int, crash_point: str) -> None:
     """postgres_fdw has no two-phase commit, so this process coordinates the shards itself."""
-    def reach(point: str) -> None:
-        if point == crash_point:
-            signal.raise_signal(signal.SIGKILL)
+    def crashing(session: Session) -> Callable[..., Any]:
+        def run(query: str, *values: object) -> Any:
+            rows = session(query, *values)
+            done.extend(re.findall(r"\b(?:PREPARE TRANSACTION|COMMIT)\b", query.upper()))
+            if done.count(statement) == count:
+                signal.raise_signal(signal.SIGKILL)
+            return rows
 
-    name, commit = f"transfer-{uuid.uuid4()}", "COMMIT"
-    source, target = sessions = [Session(address, shard) for shard in shards]
+        return run
+
+    done: list[str] = []
+    statement, count = CRASH_POINTS.get(crash_point, ("", 1))
+    source, target = sessions = [crashing(Session(address, shard)) for shard in shards]
     source("BEGIN; UPDATE account SET cents = cents - %s", cents)
     target("BEGIN; UPDATE account SET cents = cents + %s", cents)
     if protocol == "two-phase":
-        for session in sessions:
-            session("PREPARE TRANSACTION %s", name)
-        reach("prepared")
-        # This row is the decision. From here on, the transfer must complete.
-        Session(address, COORDINATOR)("INSERT INTO committed VALUES (%s)", name)
-        commit = f"COMMIT PREPARED '{name}'"
-    source(commit)
-    reach("half-committed")
-    target(commit)
+        commit_both(Session(address, COORDINATOR), sessions, f"transfer-{uuid.uuid4()}")
+    else:
+        source("COMMIT")
+        target("COMMIT")
 
 
 def recover(address: str) -> None:
-    """Ends the prepared transactions of crashed transfers. No transfer may run meanwhile."""
+    """Task: end each prepared transaction on SHARDS in the way that its transfer requires.
+
+    `SELECT gid FROM pg_prepared_xacts` lists their names on a Session(address, shard).
+    No transfer runs meanwhile.
+    """
     coordinator = Session(address, COORDINATOR)
     for shard in SHARDS:
         with closing(Session(address, shard)) as session:

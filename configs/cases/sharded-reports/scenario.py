@@ -56,7 +56,9 @@ class Reports:
     def check_totals(self, claim: str) -> None:
         totals = self.stage.request(WEB, "GET", "/totals").json()
         self.stage.check(claim, totals == self.unsharded_totals(),
-                         f"{sum(row[1] for row in totals)} of {len(self.acknowledged)} orders")
+                         f"{sum(row[1] for row in totals)} of {len(self.acknowledged)} orders",
+                         "Partitions. Each acknowledged order must be in exactly one attached "
+                         "table.")
 
     def remote_queries(self, query: str, shown: int) -> list[str]:
         """Prints the start of a query's plan, and returns what the plan sends to shards."""
@@ -77,11 +79,13 @@ class Reports:
         self.check_totals("the totals equal those of an unsharded copy")
         remote = self.remote_queries(self.app["TENANT_TOTAL"].format(1), 4)
         stage.check("one tenant's query goes to one shard", len(remote) == 1,
-                    f"{len(remote)} remote query")
+                    f"{len(remote)} remote query",
+                    "Partition pruning. A condition on the partition key selects one table.")
         remote = self.remote_queries(self.app["TOTALS"], 4)
         pushed = sum("sum(cents)" in query for query in remote)
         stage.check("the shards compute the sums", pushed == len(remote) == len(tenants),
-                    f"{pushed} of {len(remote)} remote queries aggregate")
+                    f"{pushed} of {len(remote)} remote queries aggregate",
+                    "Aggregate push-down. It needs the partition key in GROUP BY.")
         times = [stage.request(WEB, "GET", "/totals").ms for _ in range(9)]
         stage.figure("median time of a report", f"{percentile(times, 50):.1f} ms")
 
@@ -98,7 +102,7 @@ class Reports:
                 stage.wait_until(lambda: len(self.acknowledged) > before + 20, "the writers")
                 self.command("move", MOVED, "shard_c")
                 before = len(self.acknowledged)
-                stage.wait_until(lambda: len(self.acknowledged) > before + 20, "more writes")
+                stage.eventually(lambda: len(self.acknowledged) > before + 20)
             finally:
                 stop.set()
         replies = [reply for writer in writers for reply in writer.result()]
@@ -107,7 +111,9 @@ class Reports:
         failed = sum(reply.status != 201 for reply in replies)
         stage.check("no write fails, and the new shard has every order",
                     stored == due and failed == 0,
-                    f"{failed} of {len(replies)} failed, {len(due - stored)} of {len(due)} lost")
+                    f"{failed} of {len(replies)} failed, {len(due - stored)} of {len(due)} lost",
+                    "Live migration. Orders arrive during the copy. Copy those under the lock, in "
+                    "the transaction that exchanges the partitions.")
         stage.figure("longest write", f"{max(reply.ms for reply in replies):.0f} ms")
 
     def crash_shard(self) -> None:
@@ -118,8 +124,10 @@ class Reports:
         served = [tenant for tenant in self.app["TENANTS"]
                   if stage.request(WEB, "GET", f"/totals/{tenant}").status == 200]
         stage.check("the report fails instead of giving a partial sum", report == 500,
-                    f"status {report}")
-        stage.check("tenants of other shards are served", served == [0, 2, 3, 5], str(served))
+                    f"status {report}",
+                    "Scatter-gather. A report needs every shard.")
+        stage.check("tenants of other shards are served", served == [0, 2, 3, 5], str(served),
+                    "Fault isolation. Only tenants 1 and 4 are on shard_b.")
         self.servers["shard_b"].start()
         stage.wait_until(lambda: stage.request(WEB, "GET", "/totals").status == 200, "the report")
         self.check_totals("after its restart, the totals are right")
@@ -136,14 +144,20 @@ class Reports:
                 ("two-phase", "prepared", "before the decision, recovery undoes both halves",
                  (2, 0, 0)),
                 ("two-phase", "half-committed", "after the decision, recovery completes both",
-                 (1, -CENTS, CENTS))):
+                 (1, -CENTS, CENTS)),
+                ("two-phase", "", "without a crash, both commit", (0, -CENTS, CENTS))):
             before = self.balances()
-            self.command("transfer", protocol, "shard_a", "shard_b", CENTS, point, status=-9)
+            self.command("transfer", protocol, "shard_a", "shard_b", CENTS, point,
+                         status=-9 if point else 0)
             in_doubt = self.count_prepared()
             self.command("recover")
             found = (in_doubt, *(new - old for new, old in zip(self.balances(), before)))
             stage.check(claim, found == expected and self.count_prepared() == 0,
-                        "{} in doubt, then {:+} and {:+}".format(*found))
+                        "{} in doubt, then {:+} and {:+}".format(*found),
+                        "The commit point. Record the decision after both shards have prepared, "
+                        "and before either commits. Recovery follows that record on every shard.")
+            if self.count_prepared():  # its locks would block the next transfer
+                return
 
     def count_prepared(self) -> int:
         return sum(int(self.sql(name, "SELECT count(*) FROM pg_prepared_xacts")) for name in PORTS)

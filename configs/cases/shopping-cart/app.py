@@ -52,24 +52,34 @@ def bucket_of(key: str) -> Bucket:
     return BUCKETS[key.partition("/")[0]]
 
 
-def includes(one: Version, other: Version) -> bool:
-    return all(one["clock"].get(node, 0) >= count for node, count in other["clock"].items())
+def drop_superseded(versions: list[Version]) -> list[Version]:
+    """Task: return the siblings, which are the versions that no other version includes.
 
+    A version includes another if its clock is at least as high in every entry. A missing entry is
+    0. Keep one of several versions with equal clocks, and keep the order of the list.
+    """
+    def includes(one: Version, other: Version) -> bool:
+        return all(one["clock"].get(node, 0) >= count for node, count in other["clock"].items())
 
-def reconcile(key: str, versions: Iterable[Version]) -> list[Version]:
-    """Drops each version that another includes. Those that remain are concurrent: siblings."""
-    ordered = sorted(versions, key=lambda version: (version["time"], json.dumps(version)))
-    if not bucket_of(key).keeps_siblings:
-        return ordered[-1:]
     kept: list[Version] = []
-    for version in ordered:
+    for version in versions:
         if not any(includes(other, version) for other in kept):
             kept = [other for other in kept if not includes(version, other)] + [version]
     return kept
 
 
+def reconcile(key: str, versions: Iterable[Version]) -> list[Version]:
+    """Returns the versions that the key's bucket keeps, in the same order on every replica."""
+    ordered = sorted(versions, key=lambda version: (version["time"], json.dumps(version)))
+    return drop_superseded(ordered) if bucket_of(key).keeps_siblings else ordered[-1:]
+
+
 def merge(siblings: list[Version]) -> Version:
-    """The store cannot merge siblings. Only the application knows that a cart is a set."""
+    """Task: return a new version that includes all siblings, and has the present time.
+
+    It keeps each sibling's additions and removals. An empty list gives an empty cart. The caller
+    changes the result, so it must share no list or dictionary with a sibling.
+    """
     clock: collections.Counter[str] = collections.Counter()
     for sibling in siblings:
         clock |= collections.Counter(sibling["clock"])  # the maximum of each entry
@@ -85,8 +95,7 @@ class Replica:
         self.clock_id = uuid.uuid4().hex[:12]
         self.data: dict[str, list[Version]] = {}
         self.hints: set[tuple[str, str]] = set()  # a replica, and a key that it has missed
-        self.repairs = 0
-        self.lock = threading.Lock()  # for the three above
+        self.lock = threading.Lock()  # for the two above
         self.cart_locks: dict[str, threading.Lock] = {}
         threading.Thread(target=self.hand_off, daemon=True).start()
 
@@ -110,6 +119,11 @@ class Replica:
             return None
 
     def read(self, key: str) -> list[Version]:
+        """Task: ask all of self.replicas for the key, and return their reconciled versions.
+
+        exchange() without versions only reads. Raise NoQuorum if fewer than bucket_of(key).reads
+        replicas respond. Bring each responding replica up to date.
+        """
         replies = {replica: versions for replica in self.replicas
                    if (versions := self.exchange(replica, key, [])) is not None}
         if len(replies) < bucket_of(key).reads:
@@ -118,8 +132,6 @@ class Replica:
         for replica, versions in replies.items():
             if versions != siblings:  # read repair
                 self.exchange(replica, key, siblings)
-                with self.lock:
-                    self.repairs += 1
         return siblings
 
     def write(self, key: str, version: Version) -> None:
@@ -180,8 +192,7 @@ class Replica:
                 return Response(200, self.store(f"{bucket}/{cart}", json.loads(request.body)))
             case ["state"]:
                 with self.lock:
-                    return Response(200, {"data": dict(self.data), "hints": len(self.hints),
-                                          "repairs": self.repairs})
+                    return Response(200, {"data": dict(self.data), "hints": len(self.hints)})
             case ["health"]:
                 return Response(200)
         return Response(404)

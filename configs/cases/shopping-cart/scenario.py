@@ -10,6 +10,7 @@ WEB, API, PEERS = 8080, 9600, 9601
 ADDRESSES = {"east": "10.0.0.1", "west": "10.0.0.2"}
 REPLICAS = {"r1": ("east", 9001), "r2": ("east", 9002), "r3": ("west", 9003)}  # as in weir.yaml
 BUCKETS = ("available", "newest", "strict")
+COMPARISON = "{} items lost, {} back, {} carts with siblings"
 
 
 class Store:
@@ -59,7 +60,7 @@ class Store:
             if reply.status == 200 and "add" in change:
                 self.expected[path].add(change["add"])
             elif reply.status == 200:
-                self.expected[path].remove(change["remove"])
+                self.expected[path].discard(change["remove"])
             return reply
 
         with self.zones[zone].entered():
@@ -92,7 +93,12 @@ class Store:
         shares = collections.Counter(cart["coordinator"] for cart in east)
         stage.check("both zones send a cart to the same replica",
                     same == len(east) and len(shares) == len(REPLICAS),
-                    f"{same} of {len(east)}, in shares of {sorted(shares.values())}")
+                    f"{same} of {len(east)}, in shares of {sorted(shares.values())}",
+                    "Consistent hashing. Both balancers hash the path.")
+        found = self.compare("available")
+        stage.check("a later write replaces an earlier one", found == (0, 0, 0),
+                    COMPARISON.format(*found),
+                    "Causality. A write that has seen a version includes it, and keeps its items.")
         stage.figure("CPU of all replicas per write", f"{cpu_us / (2000 * len(east)):.1f} ms")
         stage.figure("size of a cart as JSON",
                      f"{len(json.dumps(self.state('r1')['data'])) / len(east):.0f} bytes")
@@ -119,11 +125,14 @@ class Store:
                              self.accepted("west", bucket, add="pen")) for bucket in BUCKETS}
         stage.check("with R = W = 1, both sides accept every write",
                     accepted["available"] == accepted["newest"] == (2 * count, count),
-                    "east {}, west {}".format(*accepted["available"]))
+                    "east {}, west {}".format(*accepted["available"]),
+                    "Availability. With R = 1, the coordinator's own copy is enough.")
         reads = sum(reply.status == 200 for reply in self.send("west", "strict"))
         stage.check("with R = W = 2, the minority refuses writes and reads",
                     (*accepted["strict"], reads) == (2 * count, 0, 0),
-                    "east {}, west {} and {} reads".format(*accepted["strict"], reads))
+                    "east {}, west {} and {} reads".format(*accepted["strict"], reads),
+                    "Quorums. A read needs R responses. An empty list is a response, and None is "
+                    "not.")
 
     def heal(self) -> None:
         stage, count = self.stage, len(self.carts)
@@ -131,18 +140,24 @@ class Store:
         hints = sum(self.state(name)["hints"] for name in REPLICAS)
         self.restore_link()
         stage.check("the replicas converge before any read", self.are_identical(),
-                    f"{hints} hints were handed off")
+                    f"{hints} hints were handed off",
+                    "Convergence. The versions that a replica keeps must not depend on the order "
+                    "in which they arrive.")
         for bucket, claim, expected in (
                 ("available", "vector clocks lose nothing", (0, 0, count)),
                 ("newest", "last-writer-wins loses the east's writes", (count, count, 0)),
                 ("strict", "quorums lose nothing and need no merge", (0, 0, 0))):
             found = self.compare(bucket)
             stage.check(claim, found == expected,
-                        "{} items lost, {} back, {} carts with siblings".format(*found))
+                        COMPARISON.format(*found),
+                        "Concurrent versions. If neither clock includes the other, both versions "
+                        "stay. Their merge keeps all items and all tombstones.")
         self.accepted("east", "available", add="cup")
         found = self.compare("available")
         stage.check("the next write merges the siblings", found == (0, 0, 0),
-                    f"{found[2]} carts with siblings")
+                    COMPARISON.format(*found),
+                    "Vector clocks. A merged clock needs the maximum of each entry, or it does "
+                    "not include every sibling.")
 
     def lose_replica(self) -> None:
         stage = self.stage
@@ -157,9 +172,12 @@ class Store:
         before = len(self.state("r3")["data"])
         lost = [self.compare(bucket)[0] for bucket in BUCKETS][0]
         stage.check("its new writes are kept", (accepted, lost) == (len(self.carts), 0),
-                    f"{lost} of {accepted} lost")
+                    f"{lost} of {accepted} lost",
+                    "Vector clocks. An entry that only one version has makes a difference too.")
         stage.check("reads repair what no hint covers", before == accepted and self.are_identical(),
-                    f"{before} carts before, {len(self.state('r3')['data'])} after")
+                    f"{before} carts before, {len(self.state('r3')['data'])} after",
+                    "Read repair. A read sends the reconciled versions to each replica whose "
+                    "response differed.")
 
 
 def run(stage: Stage) -> None:

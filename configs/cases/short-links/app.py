@@ -1,9 +1,10 @@
 """A link shortener, and the counter of its clicks.
 
-    app.py links ADDRESS DATABASE CONTROL-PLANE TOKEN-FILE
+    app.py links ADDRESS DATABASE CONTROL-PLANE TOKEN-FILE [COUNT]
     app.py clicks ADDRESS BROKER
 
 DATABASE is a libpq connection string for Weir's listener. Every shard needs the table in SCHEMA.
+The process stops itself with SIGSTOP just before it first advances the shared counter to COUNT.
 """
 
 import collections
@@ -46,7 +47,17 @@ class Ids:
         self.lock = threading.Lock()
 
     def lease_range(self) -> range:
-        """Advances the shared counter by compare-and-swap. A lost response only wastes a range."""
+        """Task: return the next RANGE ids, which no other process may ever get.
+
+        The key COUNTER has the first free id as decimal text. It is missing at first, which means
+        0. The second argument of self.call() is the error for which it returns None:
+
+            self.call("key.get", "not-found", key=KEY)    gives {"value": TEXT, "revision": N}
+            self.call("key.put", "changed", key=KEY, value=TEXT)
+
+        With revision=N, a put fails with `changed` unless the key still has that revision. A
+        missing key has revision 0.
+        """
         while True:
             key = self.call("key.get", "not-found", key=COUNTER) or {"value": 0, "revision": 0}
             ids = range(int(key["value"]), int(key["value"]) + RANGE)
@@ -70,7 +81,7 @@ class Bucket:
         self.lock = threading.Lock()
 
     def execute(self, query: str, *values: str) -> Any:
-        """Returns the first row of the result, or None."""
+        """Returns the result's first row, or None. Raises Unavailable if the shard is down."""
         with self.lock:
             try:
                 if not self.session or self.session.closed:
@@ -79,23 +90,26 @@ class Bucket:
                 with self.session.cursor() as cursor:
                     cursor.execute(query, values)
                     return cursor.fetchone()
-            except psycopg2.IntegrityError:
-                raise  # a repeated id is a bug, which a retry would hide
+            except psycopg2.IntegrityError as error:  # a bug, which a retry would hide
+                raise ValueError("this code was issued twice") from error
             except psycopg2.Error as error:
                 raise Unavailable(f"database: {error}") from error
 
 
 class Links:
-    def __init__(self, database: str, control_plane: str, token_file: str) -> None:
+    def __init__(self, database: str, control_plane: ControlPlane) -> None:
         self.buckets = [Bucket(database, number) for number in range(BUCKETS)]
-        self.ids = Ids(ControlPlane(control_plane, token_file))
+        self.ids = Ids(control_plane)
 
     def bucket(self, code: str) -> Bucket:
         return self.buckets[zlib.crc32(code.encode()) % BUCKETS]
 
-    def create(self, url: bytes) -> Response:
-        if not URL.fullmatch(url):
-            raise ValueError("the body must be an http or https URL of up to 2000 ASCII characters")
+    def insert(self, url: str) -> str:
+        """Task: store the URL under a new code, in that code's bucket, and return the code.
+
+        encode(self.ids.take()) is a new code. This must succeed while any shard is up, and raise
+        Unavailable otherwise. Bucket.execute() needs a result, so end an INSERT with RETURNING 1.
+        """
         # Any id will do, so skip those whose shard is down.
         failed: set[Bucket] = set()
         while len(failed) < BUCKETS:
@@ -103,20 +117,29 @@ class Links:
             if (bucket := self.bucket(code)) in failed:
                 continue
             try:
-                bucket.execute("INSERT INTO links VALUES (%s, %s) RETURNING 1", code, url.decode())
+                bucket.execute("INSERT INTO links VALUES (%s, %s) RETURNING 1", code, url)
+                return code
             except Unavailable as error:
                 print(error, file=sys.stderr)
                 failed.add(bucket)
-                continue
-            # Weir invalidates the URL in Location, so a cached 404 does not hide the new link.
-            return Response(201, {"code": code}, {"Location": f"/{code}"})
         raise Unavailable("no shard accepts a link")
 
+    def create(self, url: bytes) -> Response:
+        if not URL.fullmatch(url):
+            raise ValueError("the body must be an http or https URL of up to 2000 ASCII characters")
+        code = self.insert(url.decode())
+        # Weir invalidates the URL in Location, so a cached 404 does not hide the new link.
+        return Response(201, {"code": code}, {"Location": f"/{code}"})
+
     def follow(self, code: str) -> Response:
+        """Task: return a 302 to the code's URL, or 404 if there is no such link.
+
+        By Cache-Control, Weir's shared cache keeps a redirect for a day. A browser must ask again
+        for each click, or that click is not counted. handle() turns Unavailable into a 500.
+        """
         row = self.bucket(code).execute("SELECT url FROM links WHERE code = %s", code)
         if not row:
             return Response(404)
-        # Weir keeps the redirect. A browser asks again, so that every click is logged.
         return Response(302, b"", {"Location": row[0],
                                    "Cache-Control": "public, max-age=0, s-maxage=86400"})
 
@@ -159,8 +182,8 @@ class Clicks:
 
 if __name__ == "__main__":
     match sys.argv[1:]:
-        case ["links", address, database, control_plane, token_file]:
-            serve(address, Links(database, control_plane, token_file).handle)
+        case ["links", address, database, api, token_file, *pause]:
+            serve(address, Links(database, ControlPlane(api, token_file, *pause)).handle)
         case ["clicks", address, broker]:
             serve(address, Clicks(broker).handle)
         case _:

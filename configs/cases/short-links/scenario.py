@@ -4,13 +4,17 @@
 import collections
 import itertools
 import random
+import re
 import runpy
+import signal
+from concurrent.futures import ThreadPoolExecutor
 
-from bench.cases.stage import ControlPlane, Reply, Stage, percentile
+from bench.cases.stage import ControlPlane, Program, Reply, Stage, percentile
 from postgres import Servers, conninfo  # type: ignore[import]
 
 WEB, DATABASE, BROKER, API, PEERS, COUNTER = 8080, 5432, 9092, 9600, 9601, 9003
 APPS, SHARDS = (9001, 9002), {"shard-a": 5441, "shard-b": 5442}
+RIVALS = 9004, 9005  # two more applications, which Weir does not know
 TRIAL_QUOTA = 20  # the rate of `creation` in weir.yaml
 
 
@@ -29,12 +33,16 @@ class Shortener:
                      for name in ("publisher", "trial")}
         self.weir = stage.weir()
         self.control = ControlPlane(stage, self.weir, API, PEERS)
-        self.apps = [stage.app("links", stage.address(port), conninfo(stage.port(DATABASE)),
-                               self.control.address, self.control.token_file) for port in APPS]
+        self.apps = [self.start_app(port) for port in APPS]
         self.serial = itertools.count()
         self.created: list[tuple[str, str]] = []  # the code and URL of every 201
         self.clicked: list[str] = []  # the code of every 302
         self.cached: dict[str, str] = {}
+
+    def start_app(self, port: int, *pause: int) -> Program:
+        stage = self.stage
+        return stage.app("links", stage.address(port), conninfo(stage.port(DATABASE)),
+                         self.control.address, self.control.token_file, *pause)
 
     def create(self, customer: str = "publisher", port: int = WEB) -> int:
         url = f"https://example.com/articles/{next(self.serial):06}/{'a-long-title-' * 5}"
@@ -72,11 +80,41 @@ class Shortener:
         misses = sum(not is_hit(reply) for reply in replies)
         stage.check("the cache repeats a 404",
                     misses == len(codes) and all(reply.status == 404 for reply in replies),
-                    f"{misses} of {len(replies)} requests reached an application")
-        self.create()
+                    f"{misses} of {len(replies)} requests reached an application",
+                    "Negative caching. An unknown code gets 404, which Weir stores.")
+        status = self.create()
+        code, url = self.created[0] if self.created else (codes[0], "")
+        reply = self.click(code)
         stage.check("creating a link removes its cached 404",
-                    self.created[0][0] in codes and self.resolve(dict(self.created)) == 1,
-                    f"/{self.created[0][0]} redirects")
+                    code in codes and (reply.status, reply.headers.get("location")) == (302, url),
+                    f"status {status}, then {reply.status} for /{code}",
+                    "IDs and redirects. The first range begins at 0, and a stored link gets a 302 "
+                    "with a Location.")
+        control = reply.headers.get("cache-control", "")
+        stage.check("Weir may keep the redirect, and a browser may not",
+                    {"max-age=0", "s-maxage=86400"} <= set(re.split(r"[, ]+", control)),
+                    f"Cache-Control: {control}",
+                    "Freshness. s-maxage applies to shared caches, and max-age to browsers.")
+
+    def race(self) -> None:
+        stage = self.stage
+        stage.step("A race: an application pauses before it takes a range, and another takes one")
+        slow, fast = self.start_app(RIVALS[0], 2 * self.app["RANGE"]), self.start_app(RIVALS[1])
+        with ThreadPoolExecutor(1) as pool:
+            late = pool.submit(self.create, port=RIVALS[0])
+            try:
+                stage.wait_until(lambda: slow.is_paused() or late.done(), "the pause")
+                first = self.create(port=RIVALS[1])
+            finally:
+                slow.process.signal(signal.SIGCONT)
+        counter = self.control.ctl("kv", "get", self.app["COUNTER"])
+        stage.check("each gets a range of its own",
+                    (first, late.result(), counter) == (201, 201, str(3 * self.app["RANGE"])),
+                    f"statuses {first} and {late.result()}, {counter} ids taken by 3 applications",
+                    "Compare-and-swap. The counter can change between the read and the write. "
+                    "Write only if it has not, and otherwise start again.")
+        slow.kill()
+        fast.kill()
 
     def fill(self) -> None:
         stage, count = self.stage, self.stage.pick(150, 10000)
@@ -87,7 +125,8 @@ class Shortener:
         one, other = self.stored()
         stage.check("each link is on one shard", statuses == {201: count} and bool(one and other)
                     and sorted([*one, *other]) == sorted(code for code, _ in self.created),
-                    f"shard-a {len(one)}, shard-b {len(other)}")
+                    f"shard-a {len(one)}, shard-b {len(other)}",
+                    "Sharding. Store each link once, in the bucket of its code.")
         stage.figure("application CPU per link", f"{cpu_us / count:.0f} us")
         size = sum(int(shard.sql("SELECT pg_total_relation_size('links')"))
                    for shard in self.shards)
@@ -97,7 +136,8 @@ class Shortener:
         # A token returns every three minutes, which a slow run may see.
         stage.check("each API key has its own limit", set(trial) == {201, 429}
                     and trial[201] - TRIAL_QUOTA in (0, 1) and (paying, forged) == (201, 401),
-                    f"trial {trial[201]} of {trial.total()}, publisher {paying}, forged {forged}")
+                    f"trial {trial[201]} of {trial.total()}, publisher {paying}, forged {forged}",
+                    "Rate limits. Weir counts for each authenticated user.")
 
     def browse(self) -> None:
         stage, self.cached = self.stage, dict(self.created[1:len(self.created) // 2])
@@ -114,7 +154,8 @@ class Shortener:
         hits = sum(is_hit(reply) and reply.headers.get("location") == self.cached[code]
                    for code, reply in zip(codes, replies))
         stage.check("the cache serves every repeated click",
-                    (resolved, hits) == (len(self.cached), len(codes)), f"{hits} correct hits")
+                    (resolved, hits) == (len(self.cached), len(codes)), f"{hits} correct hits",
+                    "Cacheability. Cache-Control must let a shared cache store the redirect.")
         stage.figure("Weir's CPU per hit", f"{cpu_us / len(codes):.0f} us")
         stage.figure("p99", f"{percentile((reply.ms for reply in replies), 99):.1f} ms")
 
@@ -133,15 +174,20 @@ class Shortener:
         failed = sum(status != 201 for status in stage.load(client, range(count)))
         later = self.create_many(count)[201]
         stage.check("creation continues on the other shard", later == count,
-                    f"{failed} failed during the crash, {count - later} of {count} after it")
+                    f"{failed} failed during the crash, {count - later} of {count} after it",
+                    "Partial failure. A code's shard is fixed, but a new link can take another "
+                    "code.")
         served = self.resolve(self.cached)
         stage.check("cached links still redirect", served == len(self.cached),
-                    f"{served} of {len(self.cached)}, {len(lost & set(self.cached))} on shard-b")
+                    f"{served} of {len(self.cached)}, {len(lost & set(self.cached))} on shard-b",
+                    "Freshness. A stored redirect needs no shard.")
         statuses = {code: reply.status for code, reply in zip(cold, stage.load(self.click, cold))}
         stage.check("only uncached links of shard-b fail, and not with 404",
                     statuses == {code: 302 if code in alive else 500 for code in cold},
                     ", ".join(f"{number} got {status}" for status, number
-                              in sorted(collections.Counter(statuses.values()).items())))
+                              in sorted(collections.Counter(statuses.values()).items())),
+                    "Errors against absence. Weir stores a 404, so a shard that is down must not "
+                    "cause one.")
 
     def recover(self) -> None:
         stage = self.stage
@@ -151,13 +197,14 @@ class Shortener:
         # Directly, because Weir avoids app2 for a while.
         statuses = {self.create(port=port) for port in APPS * 10}
         links = dict(self.created)
-        stage.wait_until(lambda: self.resolve(links) == len(links), "every link")
+        resolves = stage.eventually(lambda: self.resolve(links) == len(links), 60)
         one, other = self.stored()
         stage.check("no code is issued twice, and no link is lost",
                     statuses == {201} and len(links) == len(self.created)
-                    and set(links) <= one | other,
+                    and resolves and set(links) <= one | other,
                     f"{len(links)} links from "
-                    f"{self.control.ctl('kv', 'get', self.app['COUNTER'])} ids")
+                    f"{self.control.ctl('kv', 'get', self.app['COUNTER'])} ids",
+                    "Unique IDs. A restarted application must take a new range.")
 
     def count_clicks(self) -> None:
         stage, sent = self.stage, collections.Counter(self.clicked)
@@ -174,7 +221,8 @@ class Shortener:
         cpu_us = counter.cpu_us()
         counts = dict(zip(sent, stage.load(counted, sent)))
         stage.check("every link's count is exact", counts == sent,
-                    f"{sum(counts.values())} of {sent.total()} clicks")
+                    f"{sum(counts.values())} of {sent.total()} clicks",
+                    "The access log. It has one line for each redirect, cached or not.")
         stage.figure("counter CPU per click", f"{cpu_us / sent.total():.0f} us")
         topic = self.weir.ctl("topic", "show", "access")["partitions"][0]
         stage.figure("log per request", f"{topic['bytes'] / topic['next_offset']:.0f} bytes")
@@ -184,6 +232,7 @@ def run(stage: Stage) -> None:
     namespace = stage.isolate("pg_createcluster")
     shortener = Shortener(stage, stage.cleanup.enter_context(Servers(namespace)))
     shortener.probe()
+    shortener.race()
     shortener.fill()
     shortener.browse()
     shortener.crash()

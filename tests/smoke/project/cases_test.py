@@ -1,33 +1,16 @@
-"""Every check of every case in configs/cases holds in the short form. `-k NAME` selects a case,
-with underscores for hyphens."""
+"""Each case in configs/cases grades its assignment in the short form: the solution passes, the
+starter fails, and a typical mistake fails the check that concerns it. `-k NAME` selects a case,
+with underscores for hyphens. assignments_test.py is the quick part."""
 
 import os
 import pathlib
-import re
 import shutil
 import signal
-import subprocess
 import tempfile
 import unittest
 
 import harness
-import pages
-from lab import die_with_parent
-
-ROOT = pathlib.Path(pages.ROOT)
-NAMES = sorted(path.parent.name for path in ROOT.glob("configs/cases/*/scenario.py"))
-
-
-def start(*arguments, root=ROOT):
-    return subprocess.Popen([root / "bench/case", *arguments, "--short", "--build", harness.BUILD],
-                            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                            preexec_fn=die_with_parent)
-
-
-def call(*arguments, root=ROOT):
-    with start(*arguments, root=root) as process:
-        output = process.stdout.read()
-    return process.returncode, output
+from assignments import NAMES, ROOT, Grading, call, start
 
 
 class Command(unittest.TestCase):
@@ -55,9 +38,16 @@ class Command(unittest.TestCase):
 
     def test_a_failed_check_fails_the_run(self):
         status, output = call("own", root=self.tree_with(
-            'stage.check("wrong", False, "1")', 'stage.check("right", True, "2")'))
+            'stage.check("wrong", False, "1", "A")', 'stage.check("right", True, "2", "B")'))
         self.assertEqual(1, status, output)
-        self.assertRegex(output, "(?s)FAILED +wrong: 1.*1 of 2 checks held")
+        self.assertRegex(output, "FAILED +wrong: 1\n +look at: A\n +held +right: 2\n\n1 of 2 checks")
+
+    def test_no_step_follows_a_failed_one(self):
+        status, output = call("own", root=self.tree_with(
+            'stage.check("wrong", False, "1", "A")', 'stage.step("Next step")'))
+        self.assertEqual(1, status, output)
+        self.assertIn("0 of 1 checks held so far", output)
+        self.assertNotIn("Next step", output)
 
     def test_two_runs_have_their_own_ports_and_an_interrupt_leaves_nothing(self):
         root = self.tree_with(
@@ -78,20 +68,14 @@ class Command(unittest.TestCase):
         self.assertEqual([], list(filter(os.path.exists, paths)))
 
 
-class Cases(unittest.TestCase):
-    def check(self, name):
-        if name == "file-store" and not os.path.exists("/dev/fuse"):
-            self.skipTest("no /dev/fuse")
-        status, output = call(name)
-        self.assertEqual(0, status, output)
-        page = (ROOT / f"docs/cases/{name}.md").read_text()
-        claims = [re.findall(r"^  held +([^:]*):", text, re.MULTILINE) for text in (page, output)]
-        self.assertEqual(*([re.sub(r"\d[\d,]*", "N", claim) for claim in each] for each in claims),
-                         "the page must quote a run with the same checks")
+class Cases(Grading):
+    pass
 
 
 for case in NAMES:
-    setattr(Cases, f"test_{case.replace('-', '_')}", lambda self, name=case: self.check(name))
+    for check in (Grading.solution_passes, Grading.starter_fails, Grading.mistake_is_named):
+        setattr(Cases, f"test_{case.replace('-', '_')}_{check.__name__}",
+                lambda self, check=check, name=case: check(self, name))
 
 if __name__ == "__main__":
     harness.main()
