@@ -3,7 +3,7 @@
 import asyncio
 
 from kit.clients import Clients
-from kit.model import Bars, Exercise, Result, choice, number
+from kit.model import Bars, Exercise, Result, number
 from kit.origin import Origin, backend_of
 from kit.rig import Rig
 
@@ -26,8 +26,9 @@ async def place(clients: Clients, origins: list[Origin], keys: int) -> dict[byte
 
 
 async def scenario(rig: Rig, value: str) -> Result:
-    balancer, _, size = value.partition("-")
-    choice(balancer, "maglev", "ring")
+    balancer, _, size = value.rpartition("-")
+    if not balancer:
+        raise ValueError("name a balancer and the number of servers, as in ring-10")
     count, keys = number(size, 1, 200), 400 if rig.short else 8000
     origins = [Origin(0) for _ in range(count + 1)]
     config = await backend_of(origins, {"balancer": balancer, "hash-by": "path"})
