@@ -11,7 +11,7 @@ MARK = "Task:"
 
 def tasks(source: str) -> dict[str, ast.FunctionDef]:
     """Returns the functions to write, in the file's order. A method's name includes its class."""
-    functions = {}
+    functions: dict[str, ast.FunctionDef] = {}
     for node in ast.parse(source).body:
         prefix, members = ((f"{node.name}.", node.body) if isinstance(node, ast.ClassDef)
                            else ("", [node]))

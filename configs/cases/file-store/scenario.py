@@ -111,13 +111,14 @@ class Store:
         stage.check("an earlier reader still gets the old file", seen == old, f"it read {seen!r}",
                     "Atomic replacement. Write a new file, flush it, and then rename it.")
         wrong = []
-        for headers, due in (
-                ({}, (200, None, new)),
-                ({"Range": "bytes=2-4"}, (206, "bytes 2-4/10", b"234")),
-                ({"Range": "bytes=7-"}, (206, "bytes 7-9/10", b"789")),
-                ({"Range": "bytes=8-99"}, (206, "bytes 8-9/10", b"89")),
-                ({"Range": "bytes=10-20"}, (416, "bytes */10", b"")),
-                ({"Range": "bytes=2-4", "If-Range": etag}, (200, None, new))):
+        ranges: tuple[tuple[dict[str, str], object], ...] = (
+            ({}, (200, None, new)),
+            ({"Range": "bytes=2-4"}, (206, "bytes 2-4/10", b"234")),
+            ({"Range": "bytes=7-"}, (206, "bytes 7-9/10", b"789")),
+            ({"Range": "bytes=8-99"}, (206, "bytes 8-9/10", b"89")),
+            ({"Range": "bytes=10-20"}, (416, "bytes */10", b"")),
+            ({"Range": "bytes=2-4", "If-Range": etag}, (200, None, new)))
+        for headers, due in ranges:
             reply = stage.request(GATEWAY, "GET", "/files/note", None, headers)
             found = (reply.status, reply.headers.get("content-range"),
                      b"" if reply.status == 416 else reply.body)

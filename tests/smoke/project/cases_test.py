@@ -40,7 +40,8 @@ class Command(unittest.TestCase):
         status, output = call("own", root=self.tree_with(
             'stage.check("wrong", False, "1", "A")', 'stage.check("right", True, "2", "B")'))
         self.assertEqual(1, status, output)
-        self.assertRegex(output, "FAILED +wrong: 1\n +look at: A\n +held +right: 2\n\n1 of 2 checks")
+        self.assertRegex(output,
+                         "FAILED +wrong: 1\n +look at: A\n +held +right: 2\n\n1 of 2 checks")
 
     def test_no_step_follows_a_failed_one(self):
         status, output = call("own", root=self.tree_with(
