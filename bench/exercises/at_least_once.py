@@ -88,4 +88,10 @@ EXERCISE = Exercise(
     setting="consumer",
     values=("plain", "idempotent", "transactional"),
     measure=measure,
+    claims={
+        "each crash repeats a delivery": lambda table:
+            all(table.at(consumer, "deliveries") > table.at(consumer, "payments")
+                for consumer in table.rows),
+        "only the plain consumer overcharges": lambda table:
+            [amount > 0 for amount in table.column("overcharged")] == [True, False, False]},
     panels=(Bars(("payments", "deliveries", "payments booked"), "records"),))

@@ -1,6 +1,6 @@
 """The cost of a packet when a worker takes few or many from the queue at once."""
 
-from kit.model import Bars, Exercise, Result, number
+from kit.model import Bars, Exercise, Result, falls, number
 from kit.packets import CYCLES, Forwarder
 from kit.rig import Rig
 
@@ -15,4 +15,7 @@ EXERCISE = Exercise(
     setting="node.burst-size",
     values=("1", "2", "4", "8", "16", "32"),
     measure=measure,
+    claims={
+        "small bursts cost more per packet": lambda table:
+            falls(table.at(size, CYCLES) for size in ("1", "2", "4", "32"))},
     panels=(Bars((CYCLES,)),))

@@ -3,7 +3,7 @@
 import asyncio
 
 from kit.clients import Clients, per_second, percentile_ms
-from kit.model import Bars, Curves, Exercise, Result
+from kit.model import Bars, Curves, Exercise, Result, rises
 from kit.origin import Origin, backend_of
 from kit.rig import Config, Rig
 
@@ -40,4 +40,10 @@ EXERCISE = Exercise(
     setting="open-duration",
     values=("off", "100ms", "2s"),
     measure=lambda rig, value: asyncio.run(scenario(rig, value)),
+    claims={
+        "an open breaker fails at once, and spares the servers": lambda table:
+            all(table.at("2s", column) < table.at("off", column) / 4
+                for column in (MEDIAN, "reached a server")),
+        "a longer pause refuses more after the outage": lambda table:
+            rises(table.column("refused after the outage"))},
     panels=(Bars((MEDIAN,)), Curves("time (s)", "requests per second at the servers")))

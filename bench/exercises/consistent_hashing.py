@@ -1,14 +1,16 @@
 """Balance and disruption of Maglev and the ring, for several sizes and weights."""
 
 import asyncio
+import math
+import statistics
 
 from kit.clients import Clients
 from kit.model import Bars, Exercise, Result, number
 from kit.origin import Origin, backend_of
 from kit.rig import Rig
 
-CLIENTS, WEIGHT = 16, 100
-BUSIEST = "busiest server above the mean (%)"
+CLIENTS, WEIGHT, KEYS_PER_SERVER = 16, 100, 1000
+SPREAD, CHANCE = "deviation of the shares (%)", "expected by chance (%)"
 ADDED, CANARY, RAISED = "one more server (%)", "a canary of weight 1 (%)", "a weight of 110 (%)"
 NEEDLESS = "most moved needlessly (%)"
 
@@ -42,9 +44,12 @@ async def scenario(rig: Rig, value: str) -> Result:
     weigh(WEIGHT, *others)
     plane, port = rig.proxy(config)
     clients = Clients(port)
-    before = await place(clients, origins, keys)
-    row: dict[str, float | str] = {
-        BUSIEST: 100 * (max(len(origin.paths) for origin in origins) * count / keys - 1)}
+    # With few keys for each server, chance would hide the balancer's own unevenness.
+    mean = max(keys / count, 0 if rig.short else KEYS_PER_SERVER)
+    before = await place(clients, origins, round(mean * count))
+    shares = [len(origin.paths) / mean for origin in origins[:count]]
+    row: dict[str, float | str] = {SPREAD: 100 * statistics.pstdev(shares),
+                                   CHANCE: 100 * math.sqrt((1 - 1 / count) / mean)}
     needless = 0
     for column, edited, weights in ((ADDED, count, (WEIGHT, *others, WEIGHT)),
                                     (CANARY, count, (WEIGHT, *others, 1)),
@@ -52,7 +57,7 @@ async def scenario(rig: Rig, value: str) -> Result:
         weigh(*weights)
         plane.reload()
         after = await place(clients, origins, keys)
-        targets = [after[key] for key in before if after[key] != before[key]]
+        targets = [after[key] for key in after if after[key] != before[key]]
         row[column] = 100 * len(targets) / keys
         needless = max(needless, len(targets) - targets.count(edited))
     return Result({**row, NEEDLESS: 100 * needless / keys})
@@ -63,4 +68,10 @@ EXERCISE = Exercise(
     setting="balancer and servers",
     values=("ring-2", "ring-10", "ring-40", "maglev-2", "maglev-10", "maglev-40"),
     measure=lambda rig, value: asyncio.run(scenario(rig, value)),
-    panels=(Bars((ADDED, CANARY, RAISED), "keys moved (%)"), Bars((NEEDLESS,))))
+    claims={
+        "Maglev's shares are more even": lambda table:
+            table.at("maglev-40", SPREAD) < table.at("ring-40", SPREAD),
+        "only Maglev moves keys between the other servers": lambda table:
+            [moved > 0 for moved in table.column(NEEDLESS)] == [False] * 3 + [True] * 3},
+    panels=(Bars((SPREAD, CHANCE)), Bars((ADDED, CANARY, RAISED), "keys moved (%)"),
+            Bars((NEEDLESS,))))

@@ -31,4 +31,7 @@ EXERCISE = Exercise(
     setting="loop",
     values=("closed", "open"),
     measure=lambda rig, value: asyncio.run(scenario(rig, choice(value, "closed", "open"))),
+    claims={
+        "the closed loop's p99 hides the pause": lambda table:
+            table.at("open", "p99 (ms)") > 10 * table.at("closed", "p99 (ms)")},
     panels=(Curves("percentile", "latency (ms)"),))

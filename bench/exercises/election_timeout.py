@@ -6,7 +6,7 @@ import statistics
 import time
 from typing import Any
 
-from kit.model import Bars, Exercise, Result, number
+from kit.model import Bars, Exercise, Result, number, rises
 from kit.raft import start_cluster
 from kit.rig import Rig
 from lab import LabError  # type: ignore[import]
@@ -50,12 +50,16 @@ def failover_ms(cluster: Any) -> float:
 def measure(rig: Rig, value: str) -> Result:
     rounds = 1 if rig.short else 5
     cluster = start_cluster(rig, 3, "--election-timeout", str(number(value, 100, 2000)))
-    needless = sum(not survives_pause(cluster) for _ in range(rounds))
-    term = term_of(cluster)
-    failovers = [failover_ms(cluster) for _ in range(rounds)]
+    needless, terms, failovers = 0, 0, []
+    # A follower keeps its random timeout until the next election. Without a kill between the
+    # pauses, a leader that survives one would survive all the others.
+    for _ in range(rounds):
+        needless += not survives_pause(cluster)
+        term = term_of(cluster)
+        failovers.append(failover_ms(cluster))
+        terms += term_of(cluster) - term
     return Result({"pauses and kills": rounds, NEEDLESS: needless,
-                   "terms used by the kills": term_of(cluster) - term,
-                   FAILOVER: statistics.median(failovers)})
+                   "terms used by the kills": terms, FAILOVER: statistics.median(failovers)})
 
 
 EXERCISE = Exercise(
@@ -63,4 +67,12 @@ EXERCISE = Exercise(
     setting="election timeout (ms)",
     values=("150", "300", "600", "2000"),
     measure=measure,
+    claims={
+        "a longer timeout makes a failover slower": lambda table:
+            rises(table.column(FAILOVER)),
+        "a pause always costs an election at 150 ms, and never from 600 ms": lambda table:
+            table.at("150", NEEDLESS) == table.at("150", "pauses and kills")
+            and table.at("600", NEEDLESS) == table.at("2000", NEEDLESS) == 0,
+        "at 300 ms, most pauses cost an election": lambda table:
+            table.at("300", NEEDLESS) > table.at("300", "pauses and kills") / 2},
     panels=(Bars((FAILOVER,)), Bars((NEEDLESS,))))

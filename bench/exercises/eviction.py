@@ -6,7 +6,7 @@ import json
 import random
 from pathlib import Path
 
-from kit.model import Bars, Exercise, Result, number
+from kit.model import Bars, Exercise, Result, falls, number, rises
 from kit.rig import Rig
 from lab import run  # type: ignore[import]
 
@@ -39,4 +39,10 @@ EXERCISE = Exercise(
     setting="scans (%)",
     values=("0", "20", "50", "80"),
     measure=measure,
+    claims={
+        "LRU is last, and Belady's policy first": lambda table:
+            all(rises(table.at(scans, each) for each in ("lru", policy, "belady"))
+                for scans in table.rows for policy in POLICIES[1:-1]),
+        "scans lower LRU's hit ratio": lambda table:
+            falls(table.column("lru"))},
     panels=(Bars(POLICIES, "hit ratio of the other requests (%)"),))

@@ -64,4 +64,7 @@ EXERCISE = Exercise(
     setting="fencing",
     values=("off", "on"),
     measure=measure,
+    claims={
+        "only fencing stops the late write": lambda table:
+            table.words("late write of A") == ["accepted", "refused"]},
     panels=(Curves("time (s)", "token of the stored report's writer"),))

@@ -23,4 +23,7 @@ EXERCISE = Exercise(
     setting="flows",
     values=("256", "4096", "65536", "262144", "1048576"),
     measure=measure,
+    claims={
+        "a million flows cost less than twice as much per packet as 256": lambda table:
+            table.at("1048576", CYCLES) < 2 * table.at("256", CYCLES)},
     panels=(Bars((CYCLES,)),))

@@ -20,4 +20,7 @@ EXERCISE = Exercise(
     setting="forward",
     values=MODES,
     measure=measure,
+    claims={
+        "only NAT and FullNAT keep a second entry": lambda table:
+            table.column("table entries per flow") == [1, 1, 1, 2, 2]},
     panels=(Bars((CYCLES,)),))

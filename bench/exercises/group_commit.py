@@ -1,7 +1,7 @@
 """Producers that share the log's flushes."""
 
 from kit.broker import Broker
-from kit.model import Bars, Exercise, Result, number
+from kit.model import Bars, Exercise, Result, number, rises
 from kit.rig import Rig
 
 
@@ -16,4 +16,10 @@ EXERCISE = Exercise(
     setting="producers",
     values=("1", "4", "16", "64", "256"),
     measure=measure,
-    panels=(Bars(("records/s",)), Bars(("records per flush",))))
+    claims={
+        "more producers get more records with fewer flushes": lambda table:
+            rises(table.column("records/s"))
+            and table.at("256", "flushes/s") < table.at("1", "flushes/s"),
+        "each flush covers more records as the load grows": lambda table:
+            rises(table.column("records per flush"))},
+    panels=(Bars(("records/s", "flushes/s"), "per second"), Bars(("records per flush",))))

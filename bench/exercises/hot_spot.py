@@ -50,6 +50,12 @@ EXERCISE = Exercise(
     setting="access log",
     values=("off", "common", "json"),
     measure=measure,
+    claims={
+        "most of a request is kernel time": lambda table:
+            all(table.at(log, PARTS[0]) > table.at(log, PARTS[1]) + table.at(log, PARTS[2])
+                for log in table.rows),
+        "the access log costs time in Weir": lambda table:
+            table.at("json", PARTS[1]) > table.at("off", PARTS[1])},
     panels=(Bars(PARTS, "CPU time per request"),),
     tools=("wrk", "perf"),
     needs_root=True)

@@ -10,7 +10,7 @@ import statistics
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from kit.model import Bars, Exercise, Result, choice, number
+from kit.model import Bars, Exercise, Result, choice, falls, number
 from kit.origin import Origin, backend_of
 from kit.rig import Rig, free_port
 from kit.wire import SERVER, Wire
@@ -117,5 +117,11 @@ EXERCISE = Exercise(
     setting="client",
     values=LOOPBACK + LINK if os.geteuid() == 0 else LOOPBACK,
     measure=measure,
+    claims={
+        "more requests in flight load the page sooner": lambda table:
+            falls(table.at(client, TIME) for client in ("http1x1", "http1x6", "http2x1")),
+        "HTTP/2 sends the smallest requests": lambda table:
+            all(table.at("http2x1", BYTES) < table.at(other, BYTES)
+                for other in ("http1x1", "http3x1"))},
     panels=(Bars((TIME, OBJECT), "time (ms)"), Bars((CPU,)), Bars((BYTES,))),
     tools=("h2load", "openssl"))

@@ -6,7 +6,7 @@ import re
 from pathlib import Path
 
 from children import small_pages  # type: ignore[import]
-from kit.model import Bars, Exercise, Result, choice
+from kit.model import Bars, Exercise, Result, choice, falls
 from kit.packets import CYCLES, DRIVER, Forwarder
 from kit.rig import Rig
 
@@ -28,4 +28,7 @@ EXERCISE = Exercise(
     setting="page size",
     values=("4KiB", "2MiB"),
     measure=measure,
+    claims={
+        "huge pages make a packet cheaper": lambda table:
+            falls(table.column(CYCLES))},
     panels=(Bars((CYCLES,)),))

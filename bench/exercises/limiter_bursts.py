@@ -44,4 +44,10 @@ EXERCISE = Exercise(
     setting="algorithm",
     values=("fixed-window", "sliding-window", "token-bucket", "leaky-bucket"),
     measure=lambda rig, value: asyncio.run(scenario(rig, value)),
+    claims={
+        "the fixed window has the highest peak": lambda table:
+            table.at("fixed-window", PEAK) == max(table.column(PEAK)),
+        "the leaky bucket has the lowest peak, and delays its clients": lambda table:
+            table.at("leaky-bucket", PEAK) == min(table.column(PEAK))
+            and table.at("leaky-bucket", "longest delay (ms)") > 1000},
     panels=(Bars((PEAK,)), Curves("time (s)", "requests passed so far")))

@@ -44,4 +44,10 @@ EXERCISE = Exercise(
     setting="clients",
     values=("1", "2", "4", "8", "16", "32"),
     measure=lambda rig, value: asyncio.run(scenario(rig, number(value, 1, 256))),
+    claims={
+        "rate x latency equals the number of clients": lambda table:
+            all(0.9 < table.at(clients, "rate x latency") / int(clients) < 1.1
+                for clients in table.rows),
+        "beyond four clients, the rate hardly grows": lambda table:
+            table.at("32", "requests/s") < 1.2 * table.at("4", "requests/s")},
     panels=(Bars(("requests/s", "model (requests/s)")), Bars(("latency (ms)", "model (ms)"))))

@@ -5,7 +5,7 @@ import asyncio
 import base64
 
 from kit.clients import Clients, percentile_ms
-from kit.model import Bars, Exercise, Result, number
+from kit.model import Bars, Exercise, Result, number, rises
 from kit.rig import Rig
 from lab import run  # type: ignore[import]
 
@@ -59,5 +59,10 @@ EXERCISE = Exercise(
     setting="bcrypt cost",
     values=("6", "8", "10", "12"),
     measure=lambda rig, value: asyncio.run(scenario(rig, number(value, 4, 13))),
+    claims={
+        "a higher cost slows the first login": lambda table:
+            rises(table.column(FIRST)),
+        "repeated logins and the open route wait for no hash": lambda table:
+            max(table.at("12", REPEATED), table.at("12", OPEN)) < table.at("12", FIRST) / 10},
     panels=(Bars((FIRST, BEHIND, REPEATED, OPEN), "latency (ms)", logarithmic=True),),
     tools=("htpasswd",))

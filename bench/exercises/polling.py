@@ -3,7 +3,7 @@
 
 import time
 
-from kit.model import Bars, Exercise, Result
+from kit.model import Bars, Exercise, Result, falls, rises
 from kit.packets import Forwarder
 from kit.rig import Config, Rig
 from lab import wait_until  # type: ignore[import]
@@ -30,4 +30,9 @@ EXERCISE = Exercise(
     setting="sleep-max",
     values=("busy", "20us", "200us", "1ms"),
     measure=measure,
+    claims={
+        "longer sleeps use less CPU time": lambda table:
+            falls(table.at(sleep, "CPU (%)") for sleep in ("busy", "20us", "1ms")),
+        "longer sleeps add latency": lambda table:
+            rises(table.at(sleep, "p50 (us)") for sleep in ("busy", "200us", "1ms"))},
     panels=(Bars(("CPU (%)",)), Bars(("p50 (us)", "p90 (us)"), "latency", logarithmic=True)))

@@ -2,7 +2,7 @@
 # mypy: allow-untyped-calls
 
 from cluster import API_PORT, KEY  # type: ignore[import]
-from kit.model import Bars, Exercise, Result, number
+from kit.model import Bars, Exercise, Result, falls, number, rises
 from kit.raft import start_cluster
 from kit.rig import Rig, read_metric
 from kit.wrk import wrk
@@ -27,5 +27,8 @@ EXERCISE = Exercise(
     setting="clients",
     values=("1", "4", "16", "64"),
     measure=measure,
+    claims={
+        "more clients share each flush and each message": lambda table:
+            rises(table.column("writes per flush")) and falls(table.column("messages per write"))},
     panels=(Bars(("writes/s",)), Bars(("writes per flush", "messages per write"), "on the leader")),
     tools=("wrk",))

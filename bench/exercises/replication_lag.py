@@ -116,6 +116,10 @@ EXERCISE = Exercise(
     setting="mode",
     values=("replica@0", *MODES),
     measure=measure,
+    claims={
+        "a lagging replica gives stale reads, and the three remedies none": lambda table:
+            [table.at(mode, "stale reads (%)") > 0 for mode in MODES]
+            == [True, False, False, False, True]},
     panels=(Bars(("stale reads (%)", "on the replica (%)"), "share of the reads"),
             Bars(("write p50 (ms)", "read p50 (ms)"), "median latency")),
     tools=("pg_createcluster",),  # of Debian's PostgreSQL server

@@ -3,7 +3,7 @@
 import asyncio
 
 from kit.clients import Clients, per_second
-from kit.model import Bars, Curves, Exercise, Result, number
+from kit.model import Bars, Curves, Exercise, Result, number, rises
 from kit.origin import Origin, backend_of
 from kit.rig import Rig
 
@@ -36,5 +36,10 @@ EXERCISE = Exercise(
     setting="retry.budget",
     values=("0", "20", "100"),
     measure=lambda rig, value: asyncio.run(scenario(rig, number(value, 0, 100))),
+    claims={
+        "a larger budget fails more requests": lambda table:
+            rises(table.column("failed")),
+        "only at 100 does the outage last until the end": lambda table:
+            [time_s > 19 for time_s in table.column("last failure (s)")] == [False, False, True]},
     panels=(Bars(("retries", "failed"), "requests"),
             Curves("time (s)", "successful requests per second")))

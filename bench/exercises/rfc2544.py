@@ -1,6 +1,6 @@
 """weir-pktgen's search for the zero-loss rate of a device whose capacity is known."""
 
-from kit.model import Bars, Exercise, Result, number
+from kit.model import Bars, Exercise, Result, falls, number
 from kit.packets import Forwarder
 from kit.rig import Rig
 
@@ -27,4 +27,7 @@ EXERCISE = Exercise(
     setting="seconds per trial",
     values=("1", "4"),
     measure=measure,
+    claims={
+        "a short trial overstates the capacity": lambda table:
+            falls(table.column(FOUND))},
     panels=(Bars((FOUND, EXPECTED), "packets per second"),))

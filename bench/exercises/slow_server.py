@@ -4,7 +4,7 @@ import asyncio
 import itertools
 
 from kit.clients import Clients, Sample, percentile_curve, percentile_ms
-from kit.model import Bars, Curves, Exercise, Result
+from kit.model import Bars, Curves, Exercise, Result, falls
 from kit.origin import Origin, backend_of
 from kit.rig import Rig
 
@@ -37,4 +37,11 @@ EXERCISE = Exercise(
     setting="balancer",
     values=("round-robin", "least-requests", "two-choices"),
     measure=lambda rig, value: asyncio.run(scenario(rig, value)),
+    claims={
+        "each balancer gives the slow server less than the one before": lambda table:
+            falls(table.column(SHARE)),
+        "no median shows the slow server": lambda table:
+            max(table.column("p50 (ms)")) < 100,
+        "only two-choices keeps it out of p99": lambda table:
+            [p99 < 100 for p99 in table.column("p99 (ms)")] == [False, False, True]},
     panels=(Bars((SHARE,)), Curves("percentile", "latency (ms)")))

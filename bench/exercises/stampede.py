@@ -25,5 +25,8 @@ EXERCISE = Exercise(
     setting="wait-timeout",
     values=("1ms", "100ms", "5s"),
     measure=lambda rig, value: asyncio.run(scenario(rig, value)),
+    claims={
+        "only a timeout above the server's latency collapses the requests": lambda table:
+            table.column("fetches") == [200, 200, 1]},
     panels=(Bars(("fetches",), "fetches from the server"),
             Bars(("p50 (ms)", "max (ms)"), "latency")))

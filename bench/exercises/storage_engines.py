@@ -9,7 +9,7 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from kit.model import Bars, Exercise, Result, choice, number
+from kit.model import Bars, Exercise, Result, choice, falls, number, rises
 from kit.rig import Rig
 from lab import LabError, run  # type: ignore[import]
 
@@ -109,5 +109,10 @@ EXERCISE = Exercise(
     setting="engine",
     values=ENGINES,
     measure=measure,
+    claims={
+        "the B+tree writes the most, and the log the least": lambda table:
+            falls(table.at(engine, "write amplification") for engine in ENGINES[:3]),
+        "for space, the order is the reverse": lambda table:
+            rises(table.at(engine, "space amplification") for engine in ENGINES[:3])},
     panels=(Bars(("writes/s",)), Bars(("write amplification",)), Bars(("space amplification",))),
     tools=("ldb",))  # of rocksdb-tools, which brings the library

@@ -12,7 +12,9 @@ def measure(rig: Rig, value: str) -> Result:
     figures = forwarder.saturate(32, "--profile", "syn-flood")
     worker = forwarder.worker()
     proxies = forwarder.plane.ask("show", "syn-proxy")["vips"]
-    return Result({FORWARDED: forwarder.plane.ask("show", "ports")["ports"][1]["tx_packets"],
+    # The port's counter would include Weir's own ARP packets.
+    servers = forwarder.plane.ask("show", "pools")["pools"][0]["members"]
+    return Result({FORWARDED: sum(server["packets"] for server in servers),
                    "cookies": sum(vip["cookies_sent"] for vip in proxies),
                    "table entries": worker["flows"], CYCLES: figures[CYCLES]})
 
@@ -22,4 +24,9 @@ EXERCISE = Exercise(
     setting="syn-proxy",
     values=("off", "under-attack", "always"),
     measure=measure,
+    claims={
+        "with `always`, no SYN reaches the server or the table": lambda table:
+            table.at("always", FORWARDED) == table.at("always", "table entries") == 0,
+        "`under-attack` passes less than 1 % of the flood": lambda table:
+            0 < table.at("under-attack", FORWARDED) < table.at("off", FORWARDED) / 100},
     panels=(Bars((FORWARDED,)), Bars((CYCLES,))))

@@ -4,7 +4,7 @@
 import socket
 import ssl
 
-from kit.model import Bars, Exercise, Result, choice
+from kit.model import Bars, Exercise, Result, choice, rises
 from kit.rig import Rig
 from kit.wrk import FIXED_RESPONSE
 from lab import run  # type: ignore[import]
@@ -52,5 +52,8 @@ EXERCISE = Exercise(
     setting="handshake",
     values=HANDSHAKES,
     measure=measure,
+    claims={
+        "a ticket saves CPU time, and more with TLS 1.2": lambda table:
+            rises(table.at(each, CPU) for each in ("1.2-resumed", "1.3-resumed", "1.3-full"))},
     panels=(Bars((CPU,)),),
     tools=("openssl",))

@@ -5,7 +5,7 @@ import asyncio
 from urllib.parse import urlencode
 
 from kit.clients import Clients
-from kit.model import Bars, Exercise, Result, number
+from kit.model import Bars, Exercise, Result, number, rises
 from kit.rig import Rig
 from waf_requests import HEADERS, ORDINARY_TEXTS, SUSPICIOUS_TEXTS  # type: ignore[import]
 
@@ -32,4 +32,9 @@ EXERCISE = Exercise(
     setting="paranoia level/threshold",
     values=("1/10", "1/5", "2/10", "2/5", "3/5", "4/5"),
     measure=lambda rig, value: asyncio.run(scenario(rig, value)),
+    claims={
+        "no setting separates the sets": lambda table:
+            all(table.at(each, MISSED) + table.at(each, BLOCKED) > 0 for each in table.rows),
+        "each paranoia level blocks more ordinary texts": lambda table:
+            rises(table.at(f"{level}/5", BLOCKED) for level in (1, 2, 3, 4))},
     panels=(Bars((MISSED, BLOCKED), "wrong verdicts (%)"),))

@@ -3,6 +3,7 @@
 // answers, the bytes of records in them or before them, the seconds that took, and within how many
 // microseconds half of the answers came, and 99 in 100. A whole transaction counts as one answer.
 #include <arpa/inet.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -357,8 +358,12 @@ static bool hear(struct client *client)
                                    : 0;
     ssize_t got = recv(client->fd, heads ? client->head + client->got : NULL, left,
                        MSG_DONTWAIT | (heads ? 0 : MSG_TRUNC));
-    if (got == 0)
-        fail("the server closed a connection");
+    if (got == 0 || (got < 0 && errno == ECONNRESET)) {
+        // The exercise `durability` reads this number.
+        fprintf(stderr, "log-clients: the server closed a connection after %lu responses\n",
+                load.answers);
+        exit(1);
+    }
     if (got < 0)
         return false;
     client->got += (uint32_t)got;

@@ -107,6 +107,7 @@ gate = {
   'packet/quic_lb': [10, 'dataplane/packet/parts/quic'],
   'packet/tunnel_mtu': [10, 'dataplane/packet/parts/icmp member'],
   'project/assignments': [10, 'bench/case bench/cases configs/cases docs/cases'],
+  'project/claims': [10, 'bench/exercise bench/exercises docs/exercises'],
   'project/packages': [10, 'tools/install-packages packages.txt'],
   'stream/auth_basic': [10, 'dataplane/stream/filter/auth'],
   'stream/auth_forward': [10, 'dataplane/stream/filter/auth'],
@@ -146,12 +147,12 @@ long = {
   'reload/keys_long': [1200, 'base/config dataplane/daemon/config dataplane/stream/worker'],
   'stream/deadlines': [110, 'dataplane/daemon'],
   'project/first_run': [270, 'tools/demo configs/starter.yaml Makefile'],
-  'project/exercises': [260, 'bench/exercise bench/exercises docs/exercises'],
+  'project/exercises': [320, 'bench/exercise bench/exercises docs/exercises'],
   'control/status_page': [220, 'controlplane/web controlplane/daemon/api'],
   'project/macro': [190, 'bench/macro'],
   'project/manual': [110, 'tools/build-docs tools/metrics-page'],
   'project/cases': [400, 'bench/case bench/cases configs/cases docs/cases'],
-  'project/course': [30, 'docs/course.md'],
+  'project/course': [60, 'docs/course.md tools/demo'],
   'project/shared_writes': [200, 'dataplane/stream/worker dataplane/packet/worker tests/smoke/shared_writes.c'],
   'packet/change': [70, 'dataplane/packet/worker dataplane/packet/tables'],
   'packet/start': [70, 'dataplane/daemon dataplane/packet/port configs/weir-dataplane.service.in'],
@@ -186,8 +187,8 @@ alone = [
   'demo', # compares the machine's mounts before and after
 ]
 # A build with sanitizers leaves these out. They measure or compile.
-plain = ['assignments', 'cases', 'end_to_end', 'exercises', 'first_run', 'macro', 'macro_etcd',
-  'pktgen', 'qualify', 'shared_writes']
+plain = ['assignments', 'cases', 'claims', 'course', 'end_to_end', 'exercises', 'first_run',
+  'macro', 'macro_etcd', 'pktgen', 'qualify', 'shared_writes']
 # These check memory use or repeat more often without sanitizers, so they run in both builds.
 both = ['http_load', 'large_responses', 'log_copies', 'outages', 'soak']
 

@@ -106,7 +106,8 @@ def measure_all(exercise: Exercise, arguments: argparse.Namespace, results: repo
             print(f"{time.monotonic() - began:.0f} s", file=sys.stderr)
 
 
-def run(exercise: Exercise, arguments: argparse.Namespace) -> None:
+def run(exercise: Exercise, arguments: argparse.Namespace) -> bool:
+    """Returns false if the table contradicts a claim."""
     results: report.Results = {}
     try:
         measure_all(exercise, arguments, results)
@@ -116,14 +117,20 @@ def run(exercise: Exercise, arguments: argparse.Namespace) -> None:
             print(f"\n{report.table(exercise, results)}\n\n{report.legend(results)}", flush=True)
     if arguments.json:
         print(json.dumps({value: result.row for value, result in results.items()}))
+    verdicts = {} if arguments.short else exercise.verdicts(results)
+    for claim, held in verdicts.items():
+        print(f"  {'held' if held else 'FAILED':<8}{claim}", file=sys.stderr)
+    if not (agrees := all(verdicts.values())):
+        print("The table contradicts the page. Repeat the run on an idle machine.", file=sys.stderr)
     page = ROOT / "docs/exercises" / f"{arguments.name}.md"
     plot = arguments.build / "exercises" / f"{arguments.name}.png"
-    if arguments.update_page:
+    if arguments.update_page and agrees:
         report.update_page(page, exercise, results)
         plot = page.with_suffix(".png")
     report.write_plot(plot, exercise, results)
     if not arguments.json:
         print(f"The plot: {os.path.relpath(plot)}\nHow to read it: {os.path.relpath(page)}")
+    return agrees
 
 
 def read_arguments(description: str) -> argparse.Namespace:
@@ -139,7 +146,7 @@ def read_arguments(description: str) -> argparse.Namespace:
     form.add_argument("--short", action="store_true",
                       help="run the short form of the tests, whose times mean little")
     form.add_argument("--update-page", action="store_true",
-                      help="write the table and the plot into the exercise's page")
+                      help="write the table and the plot into the page, if its claims hold")
     form.add_argument("--check", action="store_true", help="only check that the exercise exists")
     return parser.parse_intermixed_args()
 
@@ -155,7 +162,7 @@ def main(description: str) -> int:
         exercise = load(arguments.name)
         if not arguments.check:
             check_requirements(exercise, arguments.build)
-            run(exercise, arguments)
+            return 0 if run(exercise, arguments) else 3
     except (UsageError, LabError, OSError, subprocess.TimeoutExpired, KeyboardInterrupt) as error:
         print(f"exercise: {str(error) or 'interrupted'}", file=sys.stderr)
         return 2 if isinstance(error, UsageError) else 1

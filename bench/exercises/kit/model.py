@@ -1,7 +1,9 @@
 """The declaration of an exercise. Its module has one in the variable EXERCISE."""
 
-from collections.abc import Callable
+import math
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
+from itertools import pairwise
 from statistics import median
 
 from kit.rig import Rig
@@ -40,6 +42,31 @@ def cell(value: float | str) -> str:
 
 
 @dataclass
+class Table:
+    """The medians that a claim is about."""
+    rows: dict[str, dict[str, float | str]]  # by value of the setting
+
+    def at(self, value: str, column: str) -> float:
+        """Returns NaN for a word such as `none`, so that each comparison with it is false."""
+        figure = self.rows[value][column]
+        return math.nan if isinstance(figure, str) else figure
+
+    def column(self, column: str) -> list[float]:
+        return [self.at(value, column) for value in self.rows]
+
+    def words(self, column: str) -> list[str]:
+        return [cell(row[column]) for row in self.rows.values()]
+
+
+def rises(figures: Iterable[float]) -> bool:
+    return all(earlier < later for earlier, later in pairwise(figures))
+
+
+def falls(figures: Iterable[float]) -> bool:
+    return rises(-figure for figure in figures)
+
+
+@dataclass
 class Bars:
     """A panel of the plot, with one group of bars for each value of the setting."""
     columns: tuple[str, ...]
@@ -63,8 +90,17 @@ class Exercise:
     # Gets one value, which the user may have chosen. Raises ValueError if it makes no sense.
     measure: Callable[[Rig, str], Result]
     panels: tuple[Bars | Curves, ...]
+    # What the page says of the table, with a check of each sentence.
+    claims: dict[str, Callable[[Table], bool]]
     tools: tuple[str, ...] = ()  # other programs that must be installed
     needs_root: bool = False
+
+    def verdicts(self, results: dict[str, Result]) -> dict[str, bool]:
+        """Returns whether each claim holds. Claims need all of `values`, and ignore other rows."""
+        if not set(self.values) <= set(results):
+            return {}
+        table = Table({value: results[value].row for value in self.values})
+        return {claim: holds(table) for claim, holds in self.claims.items()}
 
 
 def choice(value: str, *choices: str) -> str:

@@ -50,41 +50,53 @@ def draw_bars(axes: Any, panel: Bars, setting: str, results: Results) -> None:
     width = 0.8 / len(panel.columns)
     for index, column in enumerate(panel.columns):
         heights = [result.row[column] for result in results.values()]
+        tops = [0 if isinstance(height, str) else height for height in heights]
+        spans = [result.ranges.get(column, (top, top))
+                 for top, result in zip(tops, results.values())]
         bars = axes.bar([group - 0.4 + (index + 0.5) * width for group in range(len(results))],
-                        [0 if isinstance(height, str) else height for height in heights],
-                        width, label=column, color=COLORS[index % len(COLORS)])
+                        tops, width, label=column, color=COLORS[index % len(COLORS)],
+                        yerr=[[abs(span[end] - top) for top, span in zip(tops, spans)]
+                              for end in (0, 1)], error_kw={"elinewidth": 1})
         if len(panel.columns) * len(results) <= 8:
             axes.bar_label(bars, list(map(cell, heights)), fontsize=8)
     is_crowded = max(map(len, results)) * len(results) > 44
     axes.set_xticks(range(len(results)), list(results), rotation=20 if is_crowded else 0)
     axes.set(xlabel=setting, title=panel.title or panel.columns[0])
-    if len(panel.columns) > 1:
-        axes.legend(frameon=False, loc="upper center", bbox_to_anchor=(0.5, -0.22), ncols=3)
 
 
-def draw_curves(axes: Any, panel: Curves, setting: str, results: Results) -> None:
+def draw_curves(axes: Any, panel: Curves, results: Results) -> None:
     for index, (value, result) in enumerate(results.items()):
         axes.plot([x for x, _ in result.curve], [y for _, y in result.curve], label=value,
                   color=COLORS[index % len(COLORS)], linestyle=("-", "--", "-.", ":")[index % 4])
     axes.set(xlabel=panel.x, title=panel.title)
-    axes.legend(title=setting, frameon=False, loc="center left", bbox_to_anchor=(1, 0.5))
 
 
-def write_plot(path: Path, exercise: Exercise, results: Results) -> None:
+def draw(exercise: Exercise, results: Results) -> Any:
     # Importing it takes a second, which the list of exercises should not cost.
     from matplotlib.figure import Figure  # type: ignore[import]
-    figure = Figure(figsize=(max(7.5, 4.8 * len(exercise.panels)), 3.6), layout="constrained")
-    for axes, panel in zip(figure.subplots(ncols=len(exercise.panels), squeeze=False)[0],
-                           exercise.panels):
+    figure = Figure(figsize=(max(7.5, 4.8 * len(exercise.panels)), 4), layout="constrained")
+    # Legends have a row of their own, so that they cover nothing.
+    plots, legends = figure.subplots(2, len(exercise.panels), squeeze=False, height_ratios=(6, 1))
+    for axes, below, panel in zip(plots, legends, exercise.panels):
         if isinstance(panel, Bars):
             draw_bars(axes, panel, exercise.setting, results)
         else:
-            draw_curves(axes, panel, exercise.setting, results)
+            draw_curves(axes, panel, results)
+        handles, labels = axes.get_legend_handles_labels()
+        below.set_axis_off()
+        if isinstance(panel, Curves) or len(labels) > 1:
+            below.legend(handles, labels, frameon=False, loc="center",
+                         title=exercise.setting if isinstance(panel, Curves) else None,
+                         ncols=max(2, 40 // (4 + max(map(len, labels)))))
         if panel.logarithmic:
             axes.set_yscale("log")
         axes.margins(y=0.1)
         axes.spines[["top", "right"]].set_visible(False)
         axes.grid(axis="y", color="#e4e4e4")
         axes.set_axisbelow(True)
+    return figure
+
+
+def write_plot(path: Path, exercise: Exercise, results: Results) -> None:
     path.parent.mkdir(parents=True, exist_ok=True)
-    figure.savefig(path, dpi=90, metadata={"Software": None})
+    draw(exercise, results).savefig(path, dpi=90, metadata={"Software": None})

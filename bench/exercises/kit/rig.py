@@ -58,6 +58,11 @@ class DataPlane:
         tasks = Path(f"/proc/{self.process.pid}/task")
         return sum(int(path.read_text().split()[0]) for path in tasks.glob("*/schedstat")) / 1000
 
+    def cpu_ticks(self) -> tuple[int, int]:
+        """Returns the clock ticks so far in user mode, and in the kernel."""
+        fields = Path(f"/proc/{self.process.pid}/stat").read_text().rpartition(")")[2].split()
+        return int(fields[11]), int(fields[12])
+
 
 class Rig:
     """Weir's worker runs on `core`, and load generators on `load_core`. Closing `lab` stops every

@@ -89,7 +89,7 @@ class Command(unittest.TestCase):
             rig.generator_limited = value == 464
             return model.Result({"cycles": value, "end": "never" if value == 140 else 2})
 
-        exercise, results = model.Exercise("?", "size", ("a", "b"), measure, ()), {}
+        exercise, results = model.Exercise("?", "size", ("a", "b"), measure, (), {}), {}
         with mock.patch.object(sys, "argv", [PROGRAM]):
             kit.measure_all(exercise, kit.read_arguments(""), results)
         self.assertEqual([["a (G)", "140 (135-464)", "2 or never"], ["b", "7", "2"]],
@@ -168,9 +168,10 @@ class Packets(Exercise):
 
     def test_syn_flood(self):
         off, always = self.rows("off", "always")
-        self.assertEqual((0, 0), (off["cookies"], always["table entries"]))
-        self.assertGreater(min(off["table entries"], always["cookies"]), 1000)
-        self.assertLess(always["packets to the server"], 1000)
+        self.assertEqual((0, 0, 0), (off["cookies"], always["table entries"],
+                                     always["packets to the server"]))
+        self.assertGreater(min(off["table entries"], off["packets to the server"],
+                               always["cookies"]), 1000)
 
 
 class Requests(Exercise):
@@ -179,6 +180,17 @@ class Requests(Exercise):
         self.assertEqual(0, ring["most moved needlessly (%)"])
         self.assertLess(maglev["most moved needlessly (%)"], 3)
         self.assertAlmostEqual(100 / 11, ring["one more server (%)"], delta=7)
+
+    def test_any_balancer_can_enter_the_comparisons(self):
+        def row(name, value):
+            done = call_forked(name, value, "--json")
+            self.assertEqual(0, done.returncode, done.stderr)
+            return json.loads(done.stdout)[value]
+
+        self.assertGreater(row("consistent-hashing", "round-robin-4")["most moved needlessly (%)"],
+                           25)
+        # A hash of the client's address, or of a single path, would use one server.
+        self.assertTrue(0 < row("slow-server", "ring")["share of the slow server (%)"] < 100)
 
     def test_slow_server(self):
         in_turn, by_load = (row["share of the slow server (%)"]
@@ -301,6 +313,14 @@ class Storage(Exercise):
 
     def test_election_timeout(self):
         self.assertGreaterEqual(self.rows("300")[0]["terms used by the kills"], 1)
+
+    def test_partition(self):
+        rows = self.rows("quorum", "stale-reads", "forced-recovery")
+        self.assertEqual([(0, "W1 W2 R2", "yes", "yes"), (1, "W1 W2 R1 R2", "no", "yes"),
+                          (2, "W1 W2 R1 R2", "no", "no")],
+                         [(row["served by the minority"], row["history of x"],
+                           row["x linearizable"], row["y linearizable"]) for row in rows])
+        self.assertEqual(["W3?", "W3?", "W3"], [row["history of y"].split()[0] for row in rows])
 
     def test_fencing(self):
         off, on = self.rows("off", "on")
