@@ -29,7 +29,7 @@ help:
 	@echo 'make bench  build with optimization and run the benchmarks beside the peers'
 	@echo 'make headline  measure the rows of the performance page, and rewrite its tables; [VPP=/usr]'
 	@echo 'make exercise  list the tuning exercises; with NAME=... [VALUES=...], run one'
-	@echo 'make case   list the case studies; with NAME=..., run one; APP=mine.py makes it an assignment'
+	@echo 'make case   list the case studies; with NAME=..., run one; APP=mine.py grades your own'
 	@echo 'make deb    build Debian packages in build-deb; `make deb-test` tests them in a bare root'
 	@echo 'make image  build a container image from the package (as root); `make image-test` tests it'
 	@echo 'make hardware-test  run the packages on emulated NICs and disks, in QEMU (as root)'

@@ -64,7 +64,7 @@ class Runs(unittest.TestCase):
     def run_with(self, sizes, *arguments):
         """Runs an exercise that measures `sizes`. Returns its status, its messages and its page."""
         root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        page = root / "docs/exercises/own.md"
+        page = root / "docs/exercises" / "own.md"
         page.parent.mkdir(parents=True)
         page.write_text("<!-- result -->\n<!-- /result -->")
         exercise = Exercise(
