@@ -4,6 +4,7 @@
 """
 
 import json
+import subprocess
 import sys
 import unittest
 from pathlib import Path
@@ -168,6 +169,10 @@ class Blocks(unittest.TestCase):
                           "| Cache hit | 13 million |", "| Cache miss | 1 million |",
                           "| Full TLS handshake | not measured |"],
                          pages[SIZING]["cpu-bounds"].splitlines()[2:])
+
+    def test_the_programs_that_share_its_tables_start(self):
+        for program in "beside-dpvs", "beside-vpp":
+            subprocess.run([ROOT / "bench" / program, "--help"], check=True, capture_output=True)
 
     def test_the_pages_hold_the_recorded_results(self):
         results = json.loads((ROOT / "bench/headlines/results.json").read_text("utf-8"))
