@@ -19,8 +19,8 @@ bool socket_send_quietly(struct socket_connection *self)
 {
     struct transport *transport = self->transport;
     const uint32_t index = (uint32_t)__builtin_ctz(~transport->used_copies);
-    if (transport->gather_ns > 0 || index == RING_QUIET_MAX ||
-        self->in_flight_bytes > SEND_COPY_SIZE || self->credit == 0 || self->stage != STAGE_OPEN)
+    if (index == RING_QUIET_MAX || self->in_flight_bytes > SEND_COPY_SIZE || self->credit == 0 ||
+        self->stage != STAGE_OPEN)
         return false;
     transport->used_copies |= 1U << index;
     self->copy = &transport->copies[index];

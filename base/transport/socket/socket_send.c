@@ -188,7 +188,8 @@ static void start_send(struct socket_connection *self)
     self->in_flight = self->base.queued_pieces;
     self->in_flight_bytes = self->base.queued_bytes;
     queue->zero_copy = NULL;
-    if (socket_send_quietly(self) ||
+    // A worker that gathers events is not woken by each completion anyway.
+    if ((self->transport->gather_ns == 0 && socket_send_quietly(self)) ||
         (self->base.zero_copy_limit > 0 && socket_send_zero_copy(self)))
         return;
     if (self->in_flight == 1) {
@@ -220,10 +221,11 @@ void socket_send_queue(struct socket_connection *self)
 // one splice then sends them all.
 static bool gathers_splice(const struct socket_connection *self)
 {
+    if (self->base.queued_bytes <= SPLICE_RUN_MIN)
+        return false;
     const uint32_t last = self->base.queued_pieces - 1U;
-    return self->base.queued_bytes > SPLICE_RUN_MIN && !self->has_large &&
-           splicer_takes(&self->transport->splicer, self->queue->parts[last],
-                         self->queue->buffers[last]);
+    return !self->has_large && splicer_takes(&self->transport->splicer, self->queue->parts[last],
+                                             self->queue->buffers[last]);
 }
 
 static void send_queued(struct socket_connection *self)

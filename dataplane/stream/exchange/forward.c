@@ -1,5 +1,6 @@
 // The handler that forwards a request to a backend, and passes the response back.
 
+#include "base/config/balancers.h"
 #include "base/config/features/cgi/cgi.h"
 #include "dataplane/stream/exchange/cgi_variables.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
@@ -18,6 +19,13 @@ static struct exchange *exchange_of(struct upstream *upstream)
 
 uint64_t forward_hash(const struct exchange *exchange, const struct config_backend *backend)
 {
+    const struct siphash_key key = {.k0 = exchange->stream.env->config->node.hash_seed};
+    if (backend->hash_by == CONFIG_HASH_BY_ADDRESS && !config_backend_balancer(backend)->by_hash) {
+        // It places no request, and only tells the clients of a queue apart.
+        uint64_t words[2];
+        memcpy(words, exchange->stream.client_address.bytes, sizeof(words));
+        return siphash13_words(key, words, COUNT_OF(words));
+    }
     const struct http_message *request = &exchange->stream.request;
     struct span by = span_of(exchange->stream.client_address.bytes, 16), found;
     struct span name =
@@ -39,7 +47,6 @@ uint64_t forward_hash(const struct exchange *exchange, const struct config_backe
         by = http_path(request);
         break;
     }
-    const struct siphash_key key = {.k0 = exchange->stream.env->config->node.hash_seed};
     return siphash24(key, by.data, by.size);
 }
 

@@ -89,7 +89,8 @@ void exchange_count(struct exchange *exchange)
     const bool was_slow = is_slow(&exchange->stream, responded_ns);
     if (was_slow)
         exchange->stream.delay = (uint8_t)find_delay(&exchange->stream);
-    exchange_record_failure(exchange);
+    if (exchange->stream.refusal || exchange->stream.delay)
+        exchange_record_failure(exchange);
     if (!exchange->stream.is_fragment)
         rank_request(&exchange->stream, now_ns);
     transport_note_server_time(exchange->stream.env->transport,

@@ -8,17 +8,22 @@
 // RFC 7239 section 4: a token, or a quoted string.
 static void put_value(struct byte_writer *writer, struct span value)
 {
-    if (scan_span(&scan_token, value) == value.size) {
+    size_t at = scan_span(&scan_token, value);
+    if (at == value.size) {
         bytes_put(writer, value);
         return;
     }
-    bytes_put_string(writer, "\"");
-    for (size_t i = 0; i < value.size; i++) {
-        if (value.data[i] == '"' || value.data[i] == '\\')
-            bytes_put_string(writer, "\\");
-        bytes_put_u8(writer, value.data[i]);
+    bytes_put_u8(writer, '"');
+    size_t copied = 0;
+    for (; at < value.size; at++) {
+        if (value.data[at] != '"' && value.data[at] != '\\')
+            continue;
+        bytes_put(writer, span_of(value.data + copied, at - copied));
+        bytes_put_u8(writer, '\\');
+        copied = at;
     }
-    bytes_put_string(writer, "\"");
+    bytes_put(writer, span_of(value.data + copied, value.size - copied));
+    bytes_put_u8(writer, '"');
 }
 
 // RFC 7239 section 6: an address of IPv6 has brackets, which X-Forwarded-For leaves out.

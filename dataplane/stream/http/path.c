@@ -84,6 +84,16 @@ size_t http_remove_dot_segments(uint8_t *path, size_t size)
     return size - surplus;
 }
 
+// Returns true if a segment starts with a dot. `path` starts with a slash.
+static bool has_leading_dot(const uint8_t *path, size_t size)
+{
+    for (const uint8_t *at = path; (at = memchr(at, '.', size - (size_t)(at - path))); at++) {
+        if (at[-1] == '/')
+            return true;
+    }
+    return false;
+}
+
 bool http_normalize_path(struct http_message *message)
 {
     uint8_t *path = (uint8_t *)(uintptr_t)message->bytes + message->path.at;
@@ -91,7 +101,7 @@ bool http_normalize_path(struct http_message *message)
     if (size < 2 || path[0] != '/')
         return true;
     if (!message->unsafe_target && path[1] != '/' && !memchr(path, '%', size) &&
-        !memmem(path, size, "/.", 2))
+        !has_leading_dot(path, size))
         return true;
     if (is_ambiguous(span_of(path, size)))
         return false;

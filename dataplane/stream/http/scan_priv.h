@@ -187,6 +187,16 @@ static inline uint32_t scan_others_short(const struct scan_set *set, struct span
     uint32_t others = scan_others_16(set, _mm_unpacklo_epi64(first, last));
     return (others & 0xff) | others >> 8 << (text.size - 8);
 }
+
+// The same for 4 to 7 bytes.
+static inline uint32_t scan_others_tiny(const struct scan_set *set, struct span text)
+{
+    int32_t first, last;
+    memcpy(&first, text.data, sizeof(first));
+    memcpy(&last, text.data + text.size - 4, sizeof(last));
+    uint32_t others = scan_others_16(set, _mm_set_epi32(0, 0, last, first));
+    return (others & 0xf) | (others >> 4 & 0xf) << (text.size - 4);
+}
 #endif
 
 // How many bytes at the beginning of a text are of a set.
@@ -194,8 +204,9 @@ static inline size_t scan_span(const struct scan_set *set, struct span text)
 {
     size_t size = 0;
 #ifdef __SSSE3__
-    if (text.size >= 8 && text.size < 16) {
-        uint32_t others = scan_others_short(set, text);
+    if (text.size >= 4 && text.size < 16) {
+        uint32_t others =
+            text.size < 8 ? scan_others_tiny(set, text) : scan_others_short(set, text);
         return others ? (size_t)__builtin_ctz(others) : text.size;
     }
     while (text.size >= 16 && size < text.size) {

@@ -51,10 +51,15 @@ static void put_number(struct writer *writer, uint64_t number)
 
 static void put_line(struct writer *writer, struct span name, struct span value)
 {
-    put_span(writer, name);
-    PUT(writer, ": ");
-    put_span(writer, value);
-    PUT(writer, "\r\n");
+    const size_t size = name.size + value.size + 4;
+    if ((size_t)(writer->end - writer->at) < size) {
+        writer->full = true;
+        return;
+    }
+    uint8_t *at = mempcpy(writer->at, name.data, name.size);
+    writer->at += size;
+    at = mempcpy(at, ": ", 2);
+    memcpy(mempcpy(at, value.data, value.size), "\r\n", 2);
 }
 
 // RFC 9110 section 5.5: nothing in a value ends its line. Visible ASCII, blanks, or bytes of other

@@ -99,20 +99,36 @@ static void begin_period(struct period *period, uint64_t number)
     period->number = number;
 }
 
-void recent_add_latency(struct recent *recent, enum recent_object object, uint32_t slot,
-                        enum recent_latency latency, uint64_t duration_ns, uint64_t now_ns)
+static void count_in(struct period *period, enum recent_latency latency, uint64_t duration_ns)
 {
-    struct record *record = own_record(recent, index_of(object, slot));
-    if (!record)
-        return;
-    const uint64_t number = now_ns / RECENT_PERIOD_NS;
-    struct period *period = &record->periods[number % 2];
-    if (LOAD(period->number) != number)
-        begin_period(period, number);
     _Atomic uint32_t *bucket = &period->buckets[latency][histogram_bucket(duration_ns)];
     STORE(*bucket, LOAD(*bucket) + 1);
     if (duration_ns > LOAD(period->slowest_ns))
         STORE(period->slowest_ns, duration_ns);
+}
+
+// A call of its own, so that the common path saves no registers.
+static __attribute__((noinline, cold)) void count_first(struct recent *recent, uint32_t index,
+                                                        enum recent_latency latency,
+                                                        uint64_t duration_ns, uint64_t number)
+{
+    struct record *record = own_record(recent, index);
+    if (!record)
+        return;
+    begin_period(&record->periods[number % 2], number);
+    count_in(&record->periods[number % 2], latency, duration_ns);
+}
+
+void recent_add_latency(struct recent *recent, enum recent_object object, uint32_t slot,
+                        enum recent_latency latency, uint64_t duration_ns, uint64_t now_ns)
+{
+    const uint32_t index = index_of(object, slot);
+    const uint64_t number = now_ns / RECENT_PERIOD_NS;
+    struct record *record = LOAD(recent->records[index]);
+    if (record && LOAD(record->periods[number % 2].number) == number)
+        count_in(&record->periods[number % 2], latency, duration_ns);
+    else
+        count_first(recent, index, latency, duration_ns, number);
 }
 
 // The distance between two samples is random, so that no rhythm of the traffic biases them.

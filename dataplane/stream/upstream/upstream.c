@@ -551,9 +551,9 @@ static void hash_target(struct upstream *upstream)
     struct siphash_key key = {.k0 = upstream->dispatch.set->config->node.hash_seed,
                               .k1 = request->method};
     struct span path = http_path(request), query = http_part(request, request->query);
-    attempt->path = attempt->url = key.k1 = siphash24(key, path.data, path.size) | not_zero;
+    attempt->path = attempt->url = key.k1 = siphash13(key, path.data, path.size) | not_zero;
     if (query.size > 0)
-        attempt->url = siphash24(key, query.data, query.size) | not_zero;
+        attempt->url = siphash13(key, query.data, query.size) | not_zero;
 }
 
 void upstream_init(struct upstream *upstream, const struct upstream_ops *ops,
