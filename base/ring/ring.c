@@ -506,6 +506,15 @@ void ring_poll_writable(struct ring *ring, int fd, struct ring_operation *operat
     io_uring_prep_poll_add(next_entry(ring, operation), fd, POLLOUT);
 }
 
+void ring_pause(struct ring *ring, uint32_t doublings, struct ring_operation *operation)
+{
+    static struct __kernel_timespec delays[RING_PAUSE_DOUBLINGS + 1] = {
+        {0, 1000000},  {0, 2000000},  {0, 4000000},  {0, 8000000},
+        {0, 16000000}, {0, 32000000}, {0, 64000000}, {0, 128000000}};
+    CHECK(doublings <= RING_PAUSE_DOUBLINGS);
+    io_uring_prep_timeout(next_entry(ring, operation), &delays[doublings], 0, 0);
+}
+
 void ring_poll_closed(struct ring *ring, int fd, struct ring_operation *operation)
 {
     io_uring_prep_poll_add(next_entry(ring, operation), fd, POLLRDHUP);

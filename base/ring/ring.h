@@ -19,8 +19,9 @@
 struct ring;
 struct statx;
 
-#define RING_WHY_SIZE  256
-#define RING_QUIET_MAX 8U
+#define RING_WHY_SIZE        256
+#define RING_QUIET_MAX       8U
+#define RING_PAUSE_DOUBLINGS 7U // at most
 
 // Bits of a call back's `flags`; the number of a provided buffer is above them.
 #define RING_HAS_BUFFER 0x1u // ring_flags_buffer() is the operation's, to be given back
@@ -176,10 +177,12 @@ void ring_flush_folder(struct ring *ring, int fd, struct ring_operation *operati
 
 // Waits for a descriptor to become readable, once.
 void ring_poll(struct ring *ring, int fd, struct ring_operation *operation);
-// The same for writable.
+// The same for writable. The peer's FIN ends it too, and `result` then lacks POLLOUT.
 void ring_poll_writable(struct ring *ring, int fd, struct ring_operation *operation);
 // The same for the peer's FIN or an error. `result` has the bits of poll().
 void ring_poll_closed(struct ring *ring, int fd, struct ring_operation *operation);
+// Ends with -ETIME after a millisecond, doubled this many times.
+void ring_pause(struct ring *ring, uint32_t doublings, struct ring_operation *operation);
 
 // Asks an operation to end, which it does by a last call back (-ECANCELED), or as it would have.
 void ring_cancel(struct ring *ring, struct ring_operation *operation);

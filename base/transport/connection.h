@@ -146,6 +146,10 @@ static inline uint32_t connection_unacknowledged(struct connection *connection)
 // and TLS.
 uint32_t connection_round_trip_us(struct connection *connection);
 
+// Returns true if the kernel has given the connection up, as after a reset. Costs a system call.
+// Only for sockets and TLS.
+bool connection_has_ended(struct connection *connection);
+
 // Whether the user wants what comes. At first it does not.
 static inline void connection_receive(struct connection *connection, bool wanted)
 {

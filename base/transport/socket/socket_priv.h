@@ -56,6 +56,8 @@ struct socket_connection {
     bool resets;    // SO_LINGER is 0, so the kernel sends a reset when the socket is closed
     bool finish_wanted, finish_sent;
     bool peer_finished;
+    bool has_unread_fin;       // a send or a wait for space has met it
+    uint8_t pauses;            // in this wait for space; see socket_send.c
     bool awaits_drain;         // see connection_await_drain()
     bool watches, was_watched; // `watching` is the kernel's; it has been
     uint8_t in_flight;         // pieces of `queue`, its first

@@ -4,10 +4,15 @@
 // reads no more from its source than that, so a slow peer's data waits in the kernel. A connection
 // without credit is blocked until the socket is writable again.
 // docs/design/proxy.md#memory
+//
+// io_uring cannot wait for space once the peer has sent FIN, because POLLRDHUP ends each of its
+// polls. It then gives a send up, or blocks a kernel thread with it. Such a connection therefore
+// sends by system calls, and looks for space at growing intervals.
 #include <errno.h>
 #include <linux/sock_diag.h>
 #include <linux/sockios.h>
 #include <linux/tcp.h>
+#include <poll.h>
 #include <sys/ioctl.h>
 
 #include "base/os/shortage.h"
@@ -125,17 +130,31 @@ static bool splice_queue(struct socket_connection *self)
 
 // A send through the ring would pin a large buffer for as long as the peer takes. A system call
 // frees it at once, and shows which bytes have to wait. The ring's send of the rest reports errors.
-static void send_directly(struct socket_connection *self)
+// Returns true if the socket is full.
+static bool send_directly(struct socket_connection *self)
 {
     const struct msghdr message = {.msg_iov = self->queue->parts,
                                    .msg_iovlen = self->base.queued_pieces};
     ssize_t size = sendmsg(self->fd, &message, MSG_DONTWAIT | MSG_NOSIGNAL);
-    self->was_reset |= size < 0 && errno == ECONNRESET;
+    const int error = size < 0 ? errno : 0;
+    self->was_reset |= error == ECONNRESET;
     if (size > 0)
         socket_release_queue(self, advance_queue(self, (size_t)size));
     if (self->queue)
         self->credit = 0;
     keep_queue(self);
+    return self->queue && (error == 0 || error == EAGAIN);
+}
+
+static int poll_now(const struct socket_connection *self)
+{
+    struct pollfd state = {.fd = self->fd, .events = POLLRDHUP};
+    return poll(&state, 1, 0) == 1 ? state.revents : 0;
+}
+
+bool connection_has_ended(struct connection *connection)
+{
+    return poll_now(socket_below(connection)) & (POLLERR | POLLHUP);
 }
 
 void socket_await_space(struct socket_connection *self)
@@ -175,8 +194,11 @@ static void start_send(struct socket_connection *self)
         socket_ask(self);
         return;
     }
-    if (self->has_large)
-        send_directly(self);
+    const bool is_half_closed = self->peer_finished || self->has_unread_fin;
+    if ((self->has_large || is_half_closed) && send_directly(self) && is_half_closed) {
+        socket_await_space(self);
+        return;
+    }
     self->owes_sent = !self->queue;
     // After a splice, sockets_turn() sends the rest, or reports that there is none.
     if (!self->queue || splice_queue(self)) {
@@ -300,6 +322,7 @@ static void unblock(struct socket_connection *self)
 {
     if (self->awaits_drain)
         socket_end_drain(self);
+    self->pauses = 0;
     measure_credit(self);
     if (self->credit < CREDIT_MIN)
         self->credit = self->measured_credit = CREDIT_MIN;
@@ -322,6 +345,29 @@ void socket_send_failed(struct socket_connection *self, int32_t result)
         socket_fail(self, result < 0 ? result : -ECONNRESET);
 }
 
+// Takes the result of a wait for space. Returns true if the wait continues.
+static bool continues_waiting(struct socket_connection *self, int32_t result)
+{
+    struct ring *ring = self->transport->ring;
+    if (result == -ETIME) {
+        ring_poll_writable(ring, self->fd, &self->sending);
+    } else if (result >= 0 && !(result & (POLLOUT | POLLERR | POLLHUP))) {
+        self->has_unread_fin = true;
+        ring_pause(ring, self->pauses, &self->sending);
+        self->pauses = (uint8_t)MIN(self->pauses + 1U, RING_PAUSE_DOUBLINGS);
+    } else {
+        return false;
+    }
+    return self->sends = true;
+}
+
+// Takes the result of an incomplete send. Returns true if only the peer's FIN has ended it.
+static bool was_given_up(const struct socket_connection *self, int32_t result)
+{
+    return (result >= 0 || result == -EAGAIN || result == -ECANCELED) &&
+           poll_now(self) == POLLRDHUP;
+}
+
 void socket_sent(struct ring_operation *operation, int32_t result, uint32_t flags)
 {
     struct socket_connection *self = SOCKET_FROM(operation, sending);
@@ -336,8 +382,15 @@ void socket_sent(struct ring_operation *operation, int32_t result, uint32_t flag
         socket_may_go(self);
         return;
     }
+    if (count == 0 && continues_waiting(self, result))
+        return;
     if (result < 0 || (count > 0 && (uint32_t)result < self->in_flight_bytes)) {
-        socket_send_failed(self, result);
+        if (count > 0 && was_given_up(self, result)) {
+            self->has_unread_fin = true;
+            socket_resend(self, (uint32_t)MAX(result, 0));
+        } else {
+            socket_send_failed(self, result);
+        }
         return;
     }
     if (count == 0) {

@@ -157,6 +157,30 @@ static void the_end_of_the_stream_waits_for_the_copy(void **state)
     assert_string_equal(read_rest(fixture, filler_size), "one");
 }
 
+// io_uring gives such a send of several pieces up, and its wait for space returns at once.
+static void a_peer_that_has_half_closed_gets_everything_without_a_spin(void **state)
+{
+    struct fixture *fixture = *state;
+    struct piece pieces[2];
+    assert_int_equal(shutdown(fixture->peer, SHUT_WR), 0);
+    const size_t filler_size = fill(fixture);
+    for (size_t i = 0; i < 2; i++) {
+        pieces[i] = (struct piece){
+            .buffer = buffer_take(transport_buffers(fixture->transport), BUFFER_SMALL), .size = 1};
+        pieces[i].buffer->data[0] = (uint8_t)('a' + i);
+    }
+    fixture->transport->gather_ns = 1; // so that the send is an ordinary one
+    connection_send(fixture->connection, pieces, 2);
+    const uint64_t until_ns = clock_monotonic_ns() + (200 * NANOSECONDS_PER_MILLISECOND);
+    for (uint32_t turns = 0; clock_monotonic_ns() < until_ns; turns++) {
+        assert_true(turns < 500);
+        transport_turn(fixture->transport, until_ns);
+    }
+    assert_int_equal(fixture->failed, 0);
+    connection_finish(fixture->connection);
+    assert_string_equal(read_rest(fixture, filler_size), "ab");
+}
+
 static void a_failed_send_ends_the_wait(void **state)
 {
     struct fixture *fixture = *state;
@@ -193,6 +217,7 @@ int main(void)
         TEST(what_follows_a_send_does_not_wait_for_a_wake_up),
         TEST(a_full_socket_keeps_the_order_and_survives_a_close),
         TEST(the_end_of_the_stream_waits_for_the_copy),
+        TEST(a_peer_that_has_half_closed_gets_everything_without_a_spin),
         TEST(a_failed_send_ends_the_wait),
         TEST(a_break_frees_a_copy_that_waits),
     };
