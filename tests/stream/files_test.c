@@ -278,7 +278,7 @@ static void several_ranges_get_a_multipart_response(void **unused)
 static void ranges_of_any_alignment_have_their_bytes(void **unused)
 {
     static const uint32_t firsts[] = {0, 1, 2049, 4095, 4096, 4097, 65535, (1U << 20) - 1};
-    static const uint32_t sizes[] = {132U << 10, 136U << 10, 144U << 10, 148U << 10, 1200U << 10};
+    static const uint32_t sizes[] = {252U << 10, 256U << 10, 260U << 10, 1200U << 10};
     char *large = serve_large(), range[64];
     for (size_t i = 0; i < COUNT_OF(firsts) * COUNT_OF(sizes) * 3; i++) {
         const uint32_t first = firsts[i / 3 / COUNT_OF(sizes)];

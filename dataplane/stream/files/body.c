@@ -18,8 +18,10 @@
 #define SPLICE_MAX (1U << 20) // the default of fs.pipe-max-size
 // A full segment follows the spliced bytes, so the client does not delay their acknowledgement.
 #define UNSPLICED_END (FILE_READ_MAX + TAIL_SIZE)
-#define DISTANT_US    1000U
-#define POLL_MAX_NS   (50 * NANOSECONDS_PER_MILLISECOND)
+// A shorter body is copied. Most sockets take it whole, so it need not wait for its client.
+#define SPLICED_BODY_MIN (256U << 10)
+#define DISTANT_US       1000U
+#define POLL_MAX_NS      (50 * NANOSECONDS_PER_MILLISECOND)
 
 static void fail(struct exchange *exchange, const char *cause)
 {
@@ -169,6 +171,8 @@ static void poll_acknowledgements(struct timer *timer, uint64_t now_ns, void *co
     struct transfer *transfer = CONTAINER_OF(timer, struct transfer, body.timer);
     struct exchange *exchange = transfer->reader->owner;
     struct file_body *body = &transfer->body;
+    if (connection_has_ended(body->spliced_to)) // nobody may be reading from it
+        return exchange_refuse(exchange, REFUSAL_CLIENT_GONE);
     if (now_ns >= body->waits_since_ns + exchange->stream.listener->limits.body_timeout_ns) {
         if (!connection_progresses(body->spliced_to))
             return exchange_refuse(exchange, REFUSAL_BODY_LATE);
@@ -208,7 +212,11 @@ bool file_body_continue(struct exchange *exchange)
     struct transfer *transfer = transfer_of(exchange);
     uint64_t first = transfer->range.first += exchange_skip_body(exchange);
     uint64_t left = transfer->range.end - first;
-    bool may_splice = first >= transfer->body.splice_from && left >= UNSPLICED_END + SPLICE_MIN;
+    const uint64_t left_min = transfer->body.spliced_to ? UNSPLICED_END + SPLICE_MIN
+                              : exchange->state == EXCHANGE_HANDLING
+                                  ? SPLICED_BODY_MIN
+                                  : SPLICED_BODY_MIN - PAGE_BYTES;
+    bool may_splice = first >= transfer->body.splice_from && left >= left_min;
     struct connection *target = may_splice ? exchange_splice_target(exchange) : NULL;
     // The headers need a part that is read. It ends with its page, so later parts fill their pipes.
     if (target && exchange->state == EXCHANGE_HANDLING)

@@ -17,6 +17,7 @@ import link  # noqa: E402
 ORIGIN_PORT = 9001
 MIB = 1 << 20
 BODY = os.urandom(MIB)
+GET_FILE = f"GET /file HTTP/1.1\r\nHost: {HOST}:{PLAIN}\r\n\r\n".encode()
 # Copies per byte in user space: docs/design/proxy.md#copies
 PROTOCOLS = ((f"http://{HOST}:{PLAIN}", "--http1.1", 0),
              (f"https://{HOST}:{SECURE}", "--http1.1", 2),
@@ -156,6 +157,50 @@ class LargeResponses(StreamTest):
         self.start(self.plane(**{"body-timeout": "2s"}))
         self.begin_download(2 * MIB)
         wait_until(lambda: self.queued_bytes() == 0, 60, "the timeout")
+
+    def slow_client(self, requests):
+        client = self.enterContext(socket.socket())
+        client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+        client.settimeout(60)
+        client.connect((HOST, PLAIN))
+        client.sendall(requests)
+        return client
+
+    def requests_in_progress(self, plane):
+        connections = plane.ask("show", "connections")["connections"]
+        return sum(each.get("streams", 0) for each in connections)
+
+    def test_a_file_below_256_kib_does_not_wait_for_its_client(self):
+        plane = self.start(self.plane())
+        self.file("file", bytes(256 * 1024 - 1))
+        self.slow_client(GET_FILE).recv(1)
+        wait_until(lambda: self.requests_in_progress(plane) == 0, 15, "the end of the response")
+
+    def test_a_reset_ends_the_wait_for_acknowledgements_behind_a_pipelined_request(self):
+        plane = self.start(self.plane(**{"body-timeout": "1h"}))
+        self.file("file", bytes(MIB))
+        client = self.slow_client(2 * GET_FILE)
+        wait_until(lambda: self.queued_bytes() > 0.95 * MIB, 30, "all but the last part")
+        self.assertEqual(1, self.requests_in_progress(plane))
+        client.close()
+        wait_until(lambda: self.requests_in_progress(plane) == 0, 15, "the end of the request")
+
+    def test_a_slow_client_that_half_closes_gets_the_whole_response(self):
+        self.here.sysctl("net.ipv4.tcp_wmem=4096 4096 8192")
+        self.start(self.plane())
+        self.file("file", BODY)
+        request_once("/hit")
+        for request in GET_FILE, GET_FILE.replace(b"file", b"hit"):
+            client = self.slow_client(request)
+            client.shutdown(socket.SHUT_WR)
+            wait_until(self.half_closed_bytes, 30, "a full send buffer")
+            response = http.client.HTTPResponse(client)
+            response.begin()
+            self.assertTrue(response.read() == BODY)
+
+    def half_closed_bytes(self):
+        sockets = self.here.run("ss", "-Htn", "state", "close-wait", f"sport = {PLAIN}").stdout
+        return sum(map(int, sockets.split()[1::4]))
 
     def stop_with(self, plane, urls):
         def is_on_disk(url):
