@@ -55,6 +55,8 @@
 #define WAKE_FILL       (BLOCK_BYTES / 8)
 #define NEVER_WAKE      UINT32_MAX
 
+#define SLOW_READER_REMEDY "check the program that reads stream.access-log.path: it is too slow"
+
 #define IMPORT_POLL_NS (50 * NANOSECONDS_PER_MILLISECOND) // the file of imports has no event
 
 struct access_file {
@@ -97,6 +99,7 @@ struct access_log {
     pthread_t thread;
     sem_t wake;                   // posted after a change that needs a round
     _Atomic bool stop;            // writer: the main thread
+    _Atomic bool is_awaited;      // in access_log_wait(); writer: the main thread
     _Atomic int import_fd;        // writer: the main thread; -1: none
     _Atomic bool expects_imports; // writer: the main thread
     _Atomic uint32_t topics;      // destinations that use a feed
@@ -244,13 +247,27 @@ void access_log_put(const struct stream_counters *counters, const struct access_
 static void lose(struct access_log *log, uint32_t lines)
 {
     static struct log_limit limit = LOG_LIMIT(1, 10ull * NANOSECONDS_PER_SECOND);
-    const char *remedy = errno == EAGAIN
-                             ? "check the program that reads stream.access-log.path: it is too slow"
-                             : "check stream.access-log.path, then run weirctl reload";
+    const char *remedy = errno == EAGAIN ? SLOW_READER_REMEDY
+                                         : "check stream.access-log.path, then run weirctl reload";
     stats_add(&log->counts->log_lost, lines);
     log->is_stalled = true;
     log_limited(&limit, LOG_WARNING, "access log write failed", LOG_STRING("why", strerror(errno)),
                 LOG_STRING("remedy", remedy));
+}
+
+// A pipe's reader may pause for longer than PATIENCE_NS, while the workers fill their blocks. That
+// wait ends as soon as the main thread needs a round.
+static bool may_wait(struct access_log *log)
+{
+    static struct log_limit limit = LOG_LIMIT(1, 10ULL * NANOSECONDS_PER_SECOND);
+    if (log->waited_ns < PATIENCE_NS)
+        return true;
+    if (!log->file->pipe || log->stop || log->is_awaited || log->file != log->latest)
+        return false;
+    log_limited(&limit, LOG_WARNING,
+                "access log lines wait, and are dropped once the queue is full",
+                LOG_STRING("remedy", SLOW_READER_REMEDY));
+    return true;
 }
 
 // Call it after a failed write. Returns false, and keeps errno, if the lines must be dropped.
@@ -258,7 +275,7 @@ static bool wait_to_retry(struct access_log *log)
 {
     if (errno == EINTR)
         return true;
-    if (errno != EAGAIN || log->is_stalled || log->waited_ns >= PATIENCE_NS)
+    if (errno != EAGAIN || log->is_stalled || !may_wait(log))
         return false;
     // poll() does not see the queue of a socket's peer, unless the socket is connected.
     const struct timespec pause = {.tv_nsec = log->file->pipe ? LOOK_NS : LOOK_NS / 100};
@@ -640,8 +657,10 @@ void access_log_wait(struct access_log *log, uint64_t timeout_ns)
 {
     // The next round may have read `latest` already. The one after it ends before a third begins.
     uint64_t mark = atomic_load(&log->round) + 3, until_ns = clock_monotonic_ns() + timeout_ns;
+    log->is_awaited = true;
     while (atomic_load(&log->round) < mark && clock_monotonic_ns() < until_ns) {
         sem_post(&log->wake);
         nanosleep(&(struct timespec){.tv_nsec = NANOSECONDS_PER_MILLISECOND}, NULL);
     }
+    log->is_awaited = false;
 }

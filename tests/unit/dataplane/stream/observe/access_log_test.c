@@ -202,6 +202,23 @@ static void a_burst_waits_for_the_reader_of_a_pipe(void **state)
     expect_burst(subject, open(subject->path, O_RDONLY | O_NONBLOCK | O_CLOEXEC), 256);
 }
 
+static void a_pause_of_the_reader_of_a_pipe_loses_nothing(void **state)
+{
+    struct subject *subject = *state;
+    char text[4096];
+    assert_return_code(mkfifo(subject->path, 0600), errno);
+    int fd = open(subject->path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    direct(subject);
+    for (uint32_t i = 0; i < BURST; i++)
+        put(subject, span_of("/a", 2));
+    usleep(1500000); // the pause
+    for (uint32_t records = 0; records < BURST;) {
+        assert_int_equal(poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, PATIENCE_MS), 1);
+        records += count_byte(text, read(fd, text, sizeof(text)), '}');
+    }
+    close(fd);
+}
+
 static void a_burst_waits_for_the_reader_of_a_socket(void **state)
 {
     struct subject *subject = *state;
@@ -219,8 +236,9 @@ static void an_idle_worker_gives_its_pages_back(void **state)
     direct(subject);
     for (uint32_t i = 0; i < BURST; i++)
         put(subject, span_of("/a", 2));
-    for (uint32_t waits = 0, resident = UINT32_MAX; resident > 2; waits++) {
-        assert_true(waits < 200);
+    const uint64_t deadline_ns = clock_monotonic_ns() + (60 * NANOSECONDS_PER_SECOND);
+    for (uint32_t resident = UINT32_MAX; resident > 2;) {
+        assert_true(clock_monotonic_ns() < deadline_ns);
         access_log_wait(subject->log, 60 * NANOSECONDS_PER_SECOND);
         assert_int_equal(mincore(access_log_inbox(subject->log, 0), 8U << 20, (void *)pages), 0);
         resident = count_byte(pages, sizeof(pages), 1);
@@ -330,6 +348,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(what_is_not_written_is_counted, setup, teardown),
         cmocka_unit_test_setup_teardown(no_line_is_lost_at_the_rate_of_the_file, setup, teardown),
         cmocka_unit_test_setup_teardown(a_socket_gets_a_datagram_each, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_pause_of_the_reader_of_a_pipe_loses_nothing, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(a_burst_waits_for_the_reader_of_a_pipe, setup, teardown),
         cmocka_unit_test_setup_teardown(a_burst_waits_for_the_reader_of_a_socket, setup, teardown),
         cmocka_unit_test_setup_teardown(a_pipe_without_a_reader_gets_only_whole_lines, setup,
