@@ -12,7 +12,7 @@ CORRUPT, UNKNOWN_TOPIC, ACKS, VERSION, FORMAT, COMPRESSION, INVALID = \
     2, 3, 21, 35, 43, 76, 87
 ANSWERS = {
     "another CRC": CORRUPT,
-    "a batch longer than it is": CORRUPT,
+    "a batch longer than it is": INVALID,
     "a batch of no length": CORRUPT,
     "two batches": INVALID,
     "more records than there are": INVALID,
