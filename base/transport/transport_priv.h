@@ -55,7 +55,8 @@ struct transport {
     struct transport_task *delayed;    // by transport_soon(); borrowed
     struct splicer splicer;
     struct handshake_queue handshakes;
-    uint32_t renewals; // calls of transports_renew_accepts() that it has acted on
+    uint64_t room_check_ns; // of the next look at the room for its listeners
+    struct timer renewal;   // of the accepts
     struct transport_counters counters;
     uint64_t measured_ns; // since when `happened` counts
     uint32_t happened;
@@ -90,7 +91,7 @@ void sockets_ask(struct transport *transport);
 void transport_update_account(struct transport *transport);
 void transport_serve_waiters(struct transport *transport);
 
-// Acts on transports_renew_accepts().
+// Adapts the accepts to the room that is left, and to transports_share_sockets().
 void listeners_turn(struct transport *transport);
 // There is room for a connection again.
 void listeners_resume(struct transport *transport);

@@ -491,6 +491,7 @@ static int run(struct daemon *daemon, const struct source *source, struct takeov
     }
     if (!error)
         error = open_events(&wake_fd, why);
+    descriptors_measure(); // the log's worker must not start with a made-up budget
     if (!error)
         error = services_start(daemon, takeover, why);
     if (!error)

@@ -498,10 +498,10 @@ static const struct service store_service = {.handover = HANDOVER_SAVED,
 // starts after it. An upgrade takes the ports last, because that pauses the traffic. Renames
 // are committed after both planes have applied them. The store follows all that write to it.
 const struct service *const daemon_services[] = {
-    &host_service,    &retired_service, &bgp_service,     &vrrp_service,     &privileges_service,
-    &bans_service,    &health_service,  &drains_service,  &failover_service, &acme_service,
-    &packets_service, &log_service,     &flows_service,   &streams_service,  &ports_service,
-    &sync_service,    &renames_service, &sockets_service, &store_service,
+    &host_service,       &retired_service, &sockets_service, &bgp_service,    &vrrp_service,
+    &privileges_service, &bans_service,    &health_service,  &drains_service, &failover_service,
+    &acme_service,       &packets_service, &log_service,     &flows_service,  &streams_service,
+    &ports_service,      &sync_service,    &renames_service, &store_service,
 };
 
 const size_t daemon_service_count = COUNT_OF(daemon_services);

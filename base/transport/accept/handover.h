@@ -14,8 +14,9 @@ bool transport_stop_accepting(struct transport *transport);
 
 // A new connection wakes only one of the rings that accept from a socket. If that ring's process is
 // dying, no other sees the connection until the next one arrives. A new accept looks at the queue
-// first. This makes all transports of the process start new accepts in their next turn. Any thread.
-void transports_renew_accepts(void);
+// first. While `are_shared`, each transport of the process therefore renews its accepts every
+// second, from its next turn on. Any thread.
+void transports_share_sockets(bool are_shared);
 
 // The state from which all ticket keys derive. Other releases read it, so the layout is fixed.
 struct tls_ticket_state {

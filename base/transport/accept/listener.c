@@ -14,10 +14,13 @@
 // outage, so after this time they are accepted, and their requests are refused.
 #define FULL_PAUSE_NS NANOSECONDS_PER_SECOND
 
+#define RENEWAL_NS NANOSECONDS_PER_SECOND // see transports_share_sockets()
+
 // A multishot accept may take a whole listen queue at once. With less room than that, the listener
 // polls its socket instead, and checks for room before each accept.
-#define BURST_MAX 4096u
-#define BATCH_MAX 64U // accepts after one poll
+#define BURST_MAX     4096u
+#define ROOM_CHECK_NS (100 * NANOSECONDS_PER_MILLISECOND) // while the worker is awake anyway
+#define BATCH_MAX     64U                                 // accepts after one poll
 // No account has a socket that is on its way to another worker, so that needs spare descriptors.
 #define DIVERT_ROOM 256U
 
@@ -128,6 +131,14 @@ static void stop_accepting(struct listener *listener)
     ring_cancel(listener->transport->ring, &listener->accepting);
 }
 
+// Replaces a multishot accept by a poll if the next clients may have to wait.
+static void review_accept(struct listener *listener)
+{
+    struct transport *transport = listener->transport;
+    if (listener->again && (is_nearly_full(transport) || pauses_for_memory(transport)))
+        stop_accepting(listener);
+}
+
 struct connection *transport_adopt(struct transport *transport, int fd)
 {
     struct connection *connection =
@@ -149,6 +160,7 @@ static void admit(struct listener *listener, int fd, bool fits)
     if (!connection) {
         transport->counters.refused++;
         close(fd);
+        review_accept(listener);
         if (wanted)
             listener->user->refused(listener, listener->context);
         return;
@@ -156,8 +168,7 @@ static void admit(struct listener *listener, int fd, bool fits)
     transport->counters.accepted++;
     socket_of(connection)->keepalive_s = listener->keepalive_s;
     listener->user->accepted(listener, listener->context, connection, &peer);
-    if (listener->again && (is_nearly_full(transport) || pauses_for_memory(transport)))
-        stop_accepting(listener);
+    review_accept(listener);
 }
 
 void listener_take(struct listener *listener, int fd)
@@ -208,7 +219,7 @@ static void take_batch(struct listener *listener)
 }
 
 // If a wake-up has met our cancellation, the other process sees that connection late: see
-// transports_renew_accepts().
+// transports_share_sockets().
 static void empty_queue(struct listener *listener)
 {
     for (uint32_t i = 0; i < BURST_MAX && !transport_is_full(listener->transport); i++) {
@@ -251,21 +262,32 @@ static void try_again(struct timer *timer, uint64_t now_ns, void *context)
     end_pause(FROM(timer, retry));
 }
 
-static _Atomic uint32_t renewals;
+static _Atomic bool are_sockets_shared;
 
-void transports_renew_accepts(void)
+void transports_share_sockets(bool are_shared)
 {
-    renewals++;
+    are_sockets_shared = are_shared;
+}
+
+static void renew_accepts(struct timer *timer, uint64_t now_ns, void *context)
+{
+    const struct transport *transport = context;
+    for (struct listener *listener = transport->listeners; listener; listener = listener->next)
+        stop_accepting(listener); // accepted() starts again
 }
 
 void listeners_turn(struct transport *transport)
 {
-    const uint32_t wanted = renewals;
-    if (transport->renewals == wanted)
+    // Other workers may have used up the room with which a multishot accept began.
+    if (transport->now_ns >= transport->room_check_ns) {
+        transport->room_check_ns = transport->now_ns + ROOM_CHECK_NS;
+        for (struct listener *listener = transport->listeners; listener; listener = listener->next)
+            review_accept(listener);
+    }
+    if (!are_sockets_shared || timer_is_running(&transport->renewal))
         return;
-    transport->renewals = wanted;
-    for (struct listener *listener = transport->listeners; listener; listener = listener->next)
-        stop_accepting(listener); // accepted() starts again
+    timer_init(&transport->renewal, renew_accepts);
+    timer_start(&transport->timers, &transport->renewal, transport->now_ns + RENEWAL_NS);
 }
 
 void listeners_resume(struct transport *transport)

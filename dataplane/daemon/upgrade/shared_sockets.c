@@ -6,32 +6,33 @@
 #include "base/transport/accept/handover.h"
 #include "dataplane/daemon/upgrade/retired.h"
 
-#define INTERVAL_NS NANOSECONDS_PER_SECOND
 // The kernel destroys a ring some time after its process has ended.
 #define AFTERMATH_NS (10 * NANOSECONDS_PER_SECOND)
 
-static bool was_shared; // at the last look
-static uint64_t due_ns, until_ns;
+static bool is_renewing;
+static uint64_t until_ns; // 0: the sockets were shared at the last look
 
+// A successor's workers accept long before its main loop runs.
 enum error shared_sockets_start(struct daemon *daemon, const struct takeover *takeover,
                                 char *errbuf)
 {
-    was_shared = takeover != NULL;
+    is_renewing = takeover != NULL;
+    transports_share_sockets(is_renewing);
     return ERROR_NONE;
 }
 
 uint64_t shared_sockets_turn(struct daemon *daemon, uint64_t now_ns)
 {
     const bool is_shared = upgrade_is_active(daemon) || retired_process_at(daemon, 0);
-    if (is_shared || was_shared)
+    if (is_shared)
+        until_ns = 0;
+    else if (is_renewing && until_ns == 0)
         until_ns = now_ns + AFTERMATH_NS;
-    was_shared = is_shared;
-    if (now_ns >= until_ns)
-        return UINT64_MAX;
-    if (now_ns < due_ns)
-        return due_ns;
-    transports_renew_accepts();
-    if (daemon->streams) // the log's worker wakes every second anyway
-        streams_wake(daemon->streams);
-    return due_ns = now_ns + INTERVAL_NS;
+    if (is_renewing != (is_shared || now_ns < until_ns)) {
+        is_renewing = !is_renewing;
+        transports_share_sockets(is_renewing);
+        if (daemon->streams) // the log's worker wakes every second anyway
+            streams_wake(daemon->streams);
+    }
+    return now_ns < until_ns ? until_ns : UINT64_MAX;
 }

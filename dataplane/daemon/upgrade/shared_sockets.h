@@ -1,4 +1,4 @@
-// The hooks of the service that calls transports_renew_accepts(). Main thread.
+// The hooks of the service that calls transports_share_sockets(). Main thread.
 #pragma once
 
 #include "dataplane/daemon/daemon.h"

@@ -37,7 +37,7 @@ class Status(Load):
 
 class OldProcess(Load):
     """`show status` lists a process that an upgrade has replaced, while it has a connection."""
-    covers = "service:retired"
+    covers = "service:retired service:sockets"
     pause, removal, held = 0.1, WORKS, None
 
     def before(self, step):

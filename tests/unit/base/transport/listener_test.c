@@ -127,9 +127,10 @@ static void a_connection_outlives_the_process_that_it_woke(void **state)
         transport_turn(transports[i], 0);
     }
     assert_return_code(connect(client, &address.socket.any, address.size), errno);
-    transports_renew_accepts();
+    transports_share_sockets(true);
     for (uint32_t i = 0; i < 1000 && seen.accepted == 0; i++)
         turn(transports[1]);
+    transports_share_sockets(false);
     assert_int_equal(seen.accepted, 1);
     transport_destroy(transports[0]);
     transport_destroy(transports[1]);
