@@ -65,7 +65,7 @@ static void unread_bytes_survive_the_reuse_of_their_memory(void **state)
     assert_true(cache_reader_open(rig.b, &reader, object, 0, SIZE));
     assert_int_equal(CACHE_READ_DATA, cache_reader_next(rig.b, &reader, SIZE, &bytes));
     size_t sent = send_span(&splicer, fds[0], &buffer, bytes);
-    assert_in_range(sent, SIZE - 4 * KIB, SIZE - 1);
+    assert_int_equal(sent, SIZE);
     assert_int_equal(SPLICE_DONE, buffer.number);
     cache_splice_note(object);
     cache_reader_close(rig.b, &reader);
