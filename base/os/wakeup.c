@@ -13,9 +13,18 @@ static struct timespec timespec_of(uint64_t time_ns)
                              (long)(time_ns % NANOSECONDS_PER_SECOND)};
 }
 
+static uint64_t wait_ns_until(uint64_t due_ns)
+{
+    return min_u64(due_ns - min_u64(due_ns, clock_monotonic_ns()), SLEEP_MAX_NS);
+}
+
+// The deadline is by the kernel's clock, which a test's clock may be far ahead of.
 void wakeup_await(sem_t *semaphore, uint64_t due_ns)
 {
-    const struct timespec due = timespec_of(min_u64(due_ns, clock_monotonic_ns() + SLEEP_MAX_NS));
+    struct timespec due;
+    clock_gettime(CLOCK_MONOTONIC, &due);
+    due = timespec_of(((uint64_t)due.tv_sec * NANOSECONDS_PER_SECOND) + (uint64_t)due.tv_nsec +
+                      wait_ns_until(due_ns));
     (void)sem_clockwait(semaphore, CLOCK_MONOTONIC, &due);
     while (sem_trywait(semaphore) == 0)
         continue;
@@ -23,8 +32,7 @@ void wakeup_await(sem_t *semaphore, uint64_t due_ns)
 
 int wakeup_poll(struct pollfd *fds, nfds_t count, uint64_t due_ns)
 {
-    const uint64_t left_ns = due_ns - min_u64(due_ns, clock_monotonic_ns());
-    const struct timespec wait = timespec_of(min_u64(left_ns, SLEEP_MAX_NS));
+    const struct timespec wait = timespec_of(wait_ns_until(due_ns));
     return ppoll(fds, count, &wait, NULL);
 }
 
