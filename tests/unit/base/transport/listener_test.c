@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/os/clock.h"
+#include "base/transport/accept/descriptor_queue.h"
 #include "base/transport/accept/handover.h"
 #include "base/transport/transport.h"
 #include "tests/test.h"
@@ -110,6 +111,37 @@ static void accepting_pauses_while_memory_is_full(void **state)
     close(fd);
 }
 
+// The listener starts with room for a multishot accept, which cannot let a client wait.
+static void a_client_waits_if_others_have_taken_the_descriptors(void **state)
+{
+    static const struct listener_user user = {.accepted = accepted, .refused = refused};
+    const struct transport_options options = {.connections = 16384, .memory_bytes = 4U << 20};
+    char why[RING_WHY_SIZE];
+    struct transport_address address;
+    int fd = listen_anywhere(&address), client = socket(AF_UNIX, SOCK_STREAM, 0);
+    struct transport *transport;
+    struct listener *listener;
+    struct seen seen = {.accepted = 0};
+    assert_int_equal(transport_create(&options, &transport, why), ERROR_NONE);
+    assert_int_equal(transport_listen(transport, fd, &user, &seen, &listener), ERROR_NONE);
+    turn(transport);
+    const int all = (int)transport_descriptor_room(transport, DESCRIPTORS_ALL);
+    transport_count_files(transport, all);
+    const uint64_t reviewed_ns = clock_monotonic_ns() + (100 * NANOSECONDS_PER_MILLISECOND);
+    while (transport_now_ns(transport) < reviewed_ns)
+        turn(transport);
+    turn(transport);
+    assert_return_code(connect(client, &address.socket.any, address.size), errno);
+    turn(transport);
+    assert_int_equal(seen.accepted + seen.refused, 0);
+    transport_count_files(transport, -all);
+    while (seen.accepted == 0)
+        turn(transport);
+    transport_destroy(transport);
+    close(client);
+    close(fd);
+}
+
 // The first transport gets the only wake-up, and never turns again.
 static void a_connection_outlives_the_process_that_it_woke(void **state)
 {
@@ -170,6 +202,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(who_finds_no_room_waits_for_it),
         cmocka_unit_test(accepting_pauses_while_memory_is_full),
+        cmocka_unit_test(a_client_waits_if_others_have_taken_the_descriptors),
         cmocka_unit_test(a_connection_outlives_the_process_that_it_woke),
         cmocka_unit_test(a_retired_listener_admits_its_queue_and_closes_its_socket),
     };
