@@ -123,9 +123,11 @@ static bool splice_queue(struct socket_connection *self)
         return false;
     size_t size = splicer_send(&self->transport->splicer, self->fd, self->queue->parts,
                                self->queue->buffers, self->base.queued_pieces);
+    if (size == 0)
+        return false;
     socket_release_queue(self, advance_queue(self, size));
     self->owes_sent = !self->queue;
-    return size > 0;
+    return true;
 }
 
 // A send through the ring would pin a large buffer for as long as the peer takes. A system call
