@@ -46,7 +46,7 @@ class Floors(unittest.TestCase):
     def test_going_up_sideways_or_across_is_caught(self):
         for room, target, words in (
                 ("base", "base/config/config.h", "is above"),
-                ("base/config", "base/ipc/ipc.h", "same layer"),
+                ("base/keys", "base/ipc/ipc.h", "same layer"),
                 ("base", "dataplane/packet/worker/worker.h", "different subsystems"),
                 ("dataplane/packet/wire", "dataplane/packet/flow/flow.h", "same layer"),
                 ("dataplane/balance", "dataplane/packet/wire/parse.h", "is above"),
