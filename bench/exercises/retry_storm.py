@@ -9,11 +9,11 @@ from kit.rig import Rig
 
 RATE = 160  # of a capacity of about 290 per second
 SERVERS, WORKERS, SERVICE_SECONDS = 3, 2, 0.02
-PAUSE_SECONDS = 1.5
+PAUSE_SECONDS = 1
 
 
 async def scenario(rig: Rig, budget: int) -> Result:
-    calm_s, total_s = (0.2, 1) if rig.short else (3, 20)
+    calm_s, total_s = (0.2, 1) if rig.short else (3, 28)
     origins = [Origin(SERVICE_SECONDS, WORKERS) for _ in range(SERVERS)]
     # Without the breaker, the budget is the only protection.
     _, port = rig.proxy(await backend_of(origins, {
@@ -34,12 +34,12 @@ async def scenario(rig: Rig, budget: int) -> Result:
 EXERCISE = Exercise(
     question="Can retries turn a short pause into a lasting outage?",
     setting="retry.budget",
-    values=("0", "20", "100"),
+    values=("0", "20", "50", "100"),
     measure=lambda rig, value: asyncio.run(scenario(rig, number(value, 0, 100))),
     claims={
         "a larger budget fails more requests": lambda table:
             rises(table.column("failed")),
-        "only at 100 does the outage last until the end": lambda table:
-            [time_s > 19 for time_s in table.column("last failure (s)")] == [False, False, True]},
+        "the servers recover up to a budget of 50, but not at 100": lambda table:
+            [time_s > 27 for time_s in table.column("last failure (s)")] == [False] * 3 + [True]},
     panels=(Bars(("retries", "failed"), "requests"),
             Curves("time (s)", "successful requests per second")))
