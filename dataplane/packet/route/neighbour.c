@@ -528,6 +528,9 @@ static void learn_again(struct neighbour_table *table, struct neighbour *neighbo
         enter_fresh(table, neighbour, mac, now_ns);
     else if (!same)
         enter(table, neighbour, PHASE_STALE, mac, now_ns + DELAY_NS);
+    else if (neighbour->phase == PHASE_PROBE &&
+             neighbour->asked == UNICAST_SOLICIT + MULTICAST_SOLICIT)
+        neighbour->asked--; // it may have come back since the last probe, so it gets another
 }
 
 static bool mac_is_unicast(const uint8_t *mac)

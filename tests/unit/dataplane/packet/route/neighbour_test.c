@@ -282,6 +282,20 @@ static void looks_for_a_silent_pinned_neighbour_everywhere(void **state)
     PLAY(4, lines);
 }
 
+static void a_neighbour_that_speaks_after_the_last_probe_gets_another(void **state)
+{
+    static const struct line lines[] = {
+        {0, "pin 10.0.0.1", "ask 10.0.0.1"},      {0, "answer 10.0.0.1 m1", ""},
+        {0, "until 45200", "ask 10.0.0.1 at m1"}, {1010, "tick", "ask 10.0.0.1 at m1"},
+        {1010, "tick", "ask 10.0.0.1 at m1"},     {1010, "tick", "ask 10.0.0.1"},
+        {1010, "tick", "ask 10.0.0.1"},           {1010, "tick", "ask 10.0.0.1"},
+        {500, "request 10.0.0.1 m1", ""},         {510, "tick", "ask 10.0.0.1"},
+        {0, "show 10.0.0.1", "reachable m1"},     {1010, "tick", ""},
+        {0, "show 10.0.0.1", "failed"},
+    };
+    PLAY(4, lines);
+}
+
 static void asks_for_a_pinned_neighbour_until_it_answers(void **state)
 {
     static const struct line lines[] = {
@@ -640,6 +654,7 @@ int main(void)
         cmocka_unit_test(resolves_without_a_packet),
         cmocka_unit_test(probes_a_neighbour_again_and_forgets_one_that_is_silent),
         cmocka_unit_test(looks_for_a_silent_pinned_neighbour_everywhere),
+        cmocka_unit_test(a_neighbour_that_speaks_after_the_last_probe_gets_another),
         cmocka_unit_test(asks_for_a_pinned_neighbour_until_it_answers),
         cmocka_unit_test(who_cannot_be_asked_keeps_its_turn),
         cmocka_unit_test(pinning_a_failed_neighbour_asks_at_once),
