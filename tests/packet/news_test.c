@@ -60,6 +60,19 @@ static void of_neighbours(void **state)
                                          });
 }
 
+// The table's probes of that neighbour may be about to end.
+static void a_known_neighbour_is_news_only_if_it_announces_itself(void **state)
+{
+    struct frame_spec request = {.destination_mac = broadcast_mac,
+                                 .source_mac = member_mac,
+                                 .source = "10.2.0.31",
+                                 .destination = "10.2.0.32",
+                                 .arp_operation = 1};
+    assert_false(rig_put(&rig, BACK, request).learned);
+    request.destination = request.source;
+    assert_true(rig_put(&rig, BACK, request).learned);
+}
+
 static void of_what_a_way_takes(void **state)
 {
     struct outcome sent = rig_put(&rig, FRONT,
@@ -93,6 +106,7 @@ int main(void)
 #define CASE(name) cmocka_unit_test_setup_teardown(name, open_rig, close_rig)
     const struct CMUnitTest tests[] = {
         CASE(of_neighbours),
+        CASE(a_known_neighbour_is_news_only_if_it_announces_itself),
         CASE(of_what_a_way_takes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -68,7 +68,8 @@ static bool is_news(const struct stage *stage, uint16_t port,
     if (slot == NEIGHBOUR_NONE)
         return for_us;
     struct neighbour_view view = neighbour_view(stage->neighbours, slot);
-    return view.state != NEIGHBOUR_REACHABLE ||
+    const bool is_announcement = ip_equal(&message->sender, &message->target);
+    return is_announcement || view.state != NEIGHBOUR_REACHABLE ||
            memcmp(view.mac, message->sender_mac, sizeof(view.mac)) != 0;
 }
 
