@@ -75,7 +75,7 @@ uint32_t descriptors_room(const struct descriptor_account *account, enum descrip
         const int32_t ceiling = share_of(DESCRIPTORS_WORK + 1);
         share = MIN(share + idle, ceiling);
     }
-    const int32_t room = share - (shared.held + account->held - account->published_held);
+    const int32_t room = share - (shared.held + (account->held - account->published_held));
     return room > 0 ? (uint32_t)room : 0;
 }
 
