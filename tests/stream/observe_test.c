@@ -278,9 +278,9 @@ static void a_log_that_was_full_begins_with_a_whole_line(void **state)
         rig_say(client, request);
         rig_hear(client, "HTTP/1.1 204 No Content\r\n\r\n");
     }
-    RIG_AWAIT(counted(&rig, "weir_access_log_lost_total", LEDGER_KINDS, 1, 0) > 0);
     rig_settle(&rig);
-    access_log_wait(rig.streams->log, 60 * NANOSECONDS_PER_SECOND);
+    access_log_wait(rig.streams->log, 60 * NANOSECONDS_PER_SECOND); // it ends the wait for a reader
+    assert_true(counted(&rig, "weir_access_log_lost_total", LEDGER_KINDS, 1, 0) > 0);
     static char text[1 << 20];
     read_pipe(log, text, sizeof(text));
     rig_say(client, request);
