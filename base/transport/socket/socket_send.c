@@ -87,7 +87,7 @@ void socket_release_queue(struct socket_connection *self, uint32_t count)
 static void keep_queue(struct socket_connection *self)
 {
     struct send_queue *queue = self->queue;
-    for (uint32_t i = self->in_flight; i < self->base.queued_pieces; i++) {
+    for (uint32_t i = self->in_flight; queue && i < self->base.queued_pieces; i++) {
         struct buffer *buffer = queue->buffers[i];
         struct piece piece = {buffer,
                               (uint32_t)((uint8_t *)queue->parts[i].iov_base - buffer->data),
