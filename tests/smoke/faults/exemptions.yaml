@@ -6,6 +6,7 @@ quiet:
     - transport/socket/(splice|socket_splice|socket_zero_copy).c
     - files/probe.c
     - files/pipes.c
+    - files/reader.c start_splicing
     - files/body.c send_last_part_if_intact
     - access_log.c open_file fcntl
     - ring.c ring_pin
