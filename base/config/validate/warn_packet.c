@@ -88,7 +88,7 @@ static void check_pool(struct reader *reader, const struct config_pool *pool, bo
         return;
     }
     check_weights(reader, pool);
-    // Where a flow has no entry, a Maglev table stands in for a balancer that needs one.
+    // A balancer that needs flow entries falls back to a Maglev table for a flow without one.
     const struct balancer_ops *ops = config_pool_balancer(pool);
     warn_table_size(reader, pool, &pool->table_size, ops->has_table || !balancer_is_stateless(ops),
                     pool->member_count);

@@ -160,8 +160,8 @@ void sockets_ask(struct transport *transport)
     if (!next)
         return;
     transport->asking = NULL;
-    // At most one system call for all of them, right before they send: what comes later cannot be
-    // told from an answer. Who is asked to receive and has nothing then is silent.
+    // One look serves them all, right before they send. Later bytes could be a response. A
+    // connection with a pending receive and no completion has received nothing.
     ring_look(transport->ring, note_heard);
     while (next) {
         struct socket_connection *self = next;
