@@ -25,6 +25,8 @@ add_project_arguments(cc.get_supported_arguments(
     '-fno-common',
     '-D_GNU_SOURCE',
     '-march=' + get_option('cpu'),
+    # gcc would clear structures with `rep stos`, which is several times slower below a kilobyte.
+    '-mstringop-strategy=libcall',
   ), language: 'c')
 
 # Fuzz targets see the branches of every room they link.
