@@ -16,6 +16,11 @@ uint64_t clock_monotonic_ns(void)
     return clock_read_ns(CLOCK_MONOTONIC);
 }
 
+uint64_t clock_kernel_ns(void)
+{
+    return clock_read_ns(CLOCK_MONOTONIC);
+}
+
 uint64_t clock_coarse_ns(void)
 {
     return clock_read_ns(CLOCK_MONOTONIC_COARSE);

@@ -4,6 +4,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <time.h>
 
 // Of 64 bits, as is whatever they multiply: 32 hold 4.3 seconds.
 #define NANOSECONDS_PER_SECOND      UINT64_C(1000000000)
@@ -21,6 +22,16 @@ uint64_t clock_realtime_ns(void);
 static inline uint64_t clock_realtime_ms(void)
 {
     return clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND;
+}
+
+// Nanoseconds of CLOCK_MONOTONIC, for a deadline that the kernel keeps. A test may run
+// clock_monotonic_ns() far ahead of it.
+uint64_t clock_kernel_ns(void);
+
+static inline struct timespec timespec_of(uint64_t time_ns)
+{
+    return (struct timespec){.tv_sec = (time_t)(time_ns / NANOSECONDS_PER_SECOND),
+                             .tv_nsec = (long)(time_ns % NANOSECONDS_PER_SECOND)};
 }
 
 // Paces events (GCRA). `*due_ns` is when all earlier events are paid for. Returns false, and

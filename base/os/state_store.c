@@ -89,8 +89,7 @@ static void schedule_write(struct entry *entry)
 
 static void await_change(uint64_t until_ns)
 {
-    const struct timespec until = {.tv_sec = (time_t)(until_ns / NANOSECONDS_PER_SECOND),
-                                   .tv_nsec = (long)(until_ns % NANOSECONDS_PER_SECOND)};
+    const struct timespec until = timespec_of(until_ns);
     pthread_cond_clockwait(&store.changed, &store.mutex, CLOCK_MONOTONIC, &until);
 }
 

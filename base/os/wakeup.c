@@ -7,24 +7,14 @@
 
 static int wake_fd = -1;
 
-static struct timespec timespec_of(uint64_t time_ns)
-{
-    return (struct timespec){(time_t)(time_ns / NANOSECONDS_PER_SECOND),
-                             (long)(time_ns % NANOSECONDS_PER_SECOND)};
-}
-
 static uint64_t wait_ns_until(uint64_t due_ns)
 {
     return min_u64(due_ns - min_u64(due_ns, clock_monotonic_ns()), SLEEP_MAX_NS);
 }
 
-// The deadline is by the kernel's clock, which a test's clock may be far ahead of.
 void wakeup_await(sem_t *semaphore, uint64_t due_ns)
 {
-    struct timespec due;
-    clock_gettime(CLOCK_MONOTONIC, &due);
-    due = timespec_of(((uint64_t)due.tv_sec * NANOSECONDS_PER_SECOND) + (uint64_t)due.tv_nsec +
-                      wait_ns_until(due_ns));
+    const struct timespec due = timespec_of(clock_kernel_ns() + wait_ns_until(due_ns));
     (void)sem_clockwait(semaphore, CLOCK_MONOTONIC, &due);
     while (sem_trywait(semaphore) == 0)
         continue;

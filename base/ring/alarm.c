@@ -1,5 +1,4 @@
 #include <errno.h>
-#include <time.h>
 
 #include "base/containers/container.h"
 #include "base/os/clock.h"
@@ -25,12 +24,8 @@ static void not_moved(struct ring_operation *operation, int32_t result, uint32_t
 
 bool alarm_set(struct alarm *alarm, struct io_uring *uring, uint64_t wait_ns)
 {
-    struct timespec now;
     uint64_t due_ns;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    if (__builtin_add_overflow(((uint64_t)now.tv_sec * NANOSECONDS_PER_SECOND) +
-                                   (uint64_t)now.tv_nsec,
-                               wait_ns, &due_ns))
+    if (__builtin_add_overflow(clock_kernel_ns(), wait_ns, &due_ns))
         return false;
     if (alarm->due_ns && alarm->due_ns <= due_ns)
         return true;
