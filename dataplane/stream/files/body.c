@@ -207,16 +207,21 @@ static bool awaits_acknowledgements(struct exchange *exchange)
     return true;
 }
 
+// Returns how much of the body must be left for a splice to pay off.
+static uint64_t splice_left_min(struct exchange *exchange)
+{
+    if (transfer_of(exchange)->body.spliced_to)
+        return UNSPLICED_END + SPLICE_MIN;
+    // Up to a page has gone with the headers.
+    return SPLICED_BODY_MIN - (exchange->state == EXCHANGE_HANDLING ? 0 : PAGE_BYTES);
+}
+
 bool file_body_continue(struct exchange *exchange)
 {
     struct transfer *transfer = transfer_of(exchange);
     uint64_t first = transfer->range.first += exchange_skip_body(exchange);
     uint64_t left = transfer->range.end - first;
-    const uint64_t left_min = transfer->body.spliced_to ? UNSPLICED_END + SPLICE_MIN
-                              : exchange->state == EXCHANGE_HANDLING
-                                  ? SPLICED_BODY_MIN
-                                  : SPLICED_BODY_MIN - PAGE_BYTES;
-    bool may_splice = first >= transfer->body.splice_from && left >= left_min;
+    bool may_splice = first >= transfer->body.splice_from && left >= splice_left_min(exchange);
     struct connection *target = may_splice ? exchange_splice_target(exchange) : NULL;
     // The headers need a part that is read. It ends with its page, so later parts fill their pipes.
     if (target && exchange->state == EXCHANGE_HANDLING)
