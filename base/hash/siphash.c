@@ -20,10 +20,10 @@ absorb(struct siphash_state s, const void *data, size_t size, int rounds)
         memcpy(&word, bytes + i, sizeof(word));
         compress(&s, word, rounds);
     }
-    uint64_t last = (uint64_t)size << 56;
-    for (size_t i = whole; i < size; i++)
-        last |= (uint64_t)bytes[i] << (8 * (i - whole));
-    compress(&s, last, rounds);
+    uint64_t last = 0;
+    for (size_t left = size & 7; left > 0; left--)
+        last = last << 8 | bytes[whole + left - 1];
+    compress(&s, last | (uint64_t)size << 56, rounds);
     return s;
 }
 

@@ -21,10 +21,10 @@ uint64_t forward_hash(const struct exchange *exchange, const struct config_backe
 {
     const struct siphash_key key = {.k0 = exchange->stream.env->config->node.hash_seed};
     if (backend->hash_by == CONFIG_HASH_BY_ADDRESS && !config_backend_balancer(backend)->by_hash) {
-        // It places no request, and only tells the clients of a queue apart.
+        // It places no request. Only a queue reads it, and hashes it first.
         uint64_t words[2];
         memcpy(words, exchange->stream.client_address.bytes, sizeof(words));
-        return siphash13_words(key, words, COUNT_OF(words));
+        return words[0] ^ words[1];
     }
     const struct http_message *request = &exchange->stream.request;
     struct span by = span_of(exchange->stream.client_address.bytes, 16), found;

@@ -60,7 +60,7 @@ static void set_forwarded(struct header_edits *edits, const struct http_stream *
                                     FORWARDED_SIZE_MAX);
     }
     if (size == 0)
-        size = http_forwarded_write(stream->peer.text, NULL, &asked, out, FORWARDED_SIZE_MAX);
+        size = http_forwarded_write_one(stream->peer.text, &asked, out, FORWARDED_SIZE_MAX);
     struct span value = span_of(out, size);
     if (stream->peer.trusted && !follows && http_has(request, HTTP_FORWARDED))
         value = join_hops(edits, request, HTTP_FORWARDED, value);

@@ -57,6 +57,19 @@ static void put_asked(struct byte_writer *writer, const struct http_asked *asked
     }
 }
 
+// Every request needs this. With its calls inlined, the writer stays in registers.
+__attribute__((flatten)) size_t http_forwarded_write_one(struct span client,
+                                                         const struct http_asked *asked, char *out,
+                                                         size_t capacity)
+{
+    struct byte_writer writer = byte_writer_of(out, capacity);
+    if (client.size == 0)
+        return 0;
+    put_client(&writer, client);
+    put_asked(&writer, asked);
+    return writer.failed ? 0 : writer.size;
+}
+
 size_t http_forwarded_write(struct span clients, const struct http_asked *first,
                             const struct http_asked *last, char *out, size_t room)
 {

@@ -14,3 +14,7 @@ struct http_asked {
 // Returns the size, or 0: it does not fit into `room` bytes, or there are no clients.
 size_t http_forwarded_write(struct span clients, const struct http_asked *first,
                             const struct http_asked *last, char *out, size_t room);
+
+// The same for one client, whose text is an address.
+size_t http_forwarded_write_one(struct span client, const struct http_asked *asked, char *out,
+                                size_t capacity);

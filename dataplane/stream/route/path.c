@@ -74,9 +74,10 @@ static bool byte_matches(const char **rule, struct span path, size_t *at, uint8_
     return is_same(http_decode_next(path, at), wanted, steps) && !separates;
 }
 
-bool route_path_matches(const char *rule, struct span path, uint8_t steps, uint32_t *prefix_size)
+// Compares from `at` on, in every spelling.
+static __attribute__((noinline)) bool rest_matches(const char *rule, struct span path, size_t at,
+                                                   uint8_t steps, uint32_t *prefix_size)
 {
-    size_t at = 0;
     while (*rule && *rule != '*') {
         if (*rule != '/') {
             if (!byte_matches(&rule, path, &at, steps))
@@ -95,6 +96,22 @@ bool route_path_matches(const char *rule, struct span path, uint8_t steps, uint3
     if (*rule == '*')
         *prefix_size = (uint32_t)at;
     return *rule == '*' || at == path.size;
+}
+
+// Returns true if a slash before `at` cannot be the start of a run.
+static bool ends_run(struct span path, size_t at)
+{
+    return at == path.size || path.data[at] > '/';
+}
+
+bool route_path_matches(const char *rule, struct span path, uint8_t steps, uint32_t *prefix_size)
+{
+    size_t at = 0;
+    // Bytes above the slash stand for themselves. `%`, `*` and `.` are below it.
+    while (at < path.size && path.data[at] == (uint8_t)rule[at] &&
+           (path.data[at] > '/' || (path.data[at] == '/' && ends_run(path, at + 1))))
+        at++;
+    return (at == path.size && !rule[at]) || rest_matches(rule + at, path, at, steps, prefix_size);
 }
 
 bool route_path_next_segment(struct span path, size_t *at, struct span *segment)

@@ -169,6 +169,13 @@ static uint64_t queue_end_ns(const struct dispatch *dispatch, const struct backe
                    dispatch->deadline_ns);
 }
 
+// Tells the clients of a queue apart.
+static uint64_t client_of(const struct dispatch *dispatch)
+{
+    const struct siphash_key key = {.k0 = dispatch->set->config->node.hash_seed};
+    return siphash13_words(key, &dispatch->hash, 1);
+}
+
 static void enqueue(struct dispatch *dispatch)
 {
     struct backend *backend = dispatch->backend;
@@ -181,13 +188,13 @@ static void enqueue(struct dispatch *dispatch)
     if (dispatch->attempt.queue) {
         dispatch->waiter.inbox = &dispatch->set->pool->inbox;
         node_queue_join(backend, dispatch->attempt.queue, &dispatch->waiter, priority,
-                        dispatch->hash, now_ns);
+                        client_of(dispatch), now_ns);
         // A worker that has freed a place since the pick may have seen an empty queue.
         if (!backend_keeps_waiting(backend, &dispatch->attempt, dispatch->hash, now_ns))
             check_ns = now_ns;
     } else {
         rejected = waiting_add(&backend->cell->waiting, &backend->waiting_limits,
-                               &dispatch->waiter.entry, priority, dispatch->hash, now_ns);
+                               &dispatch->waiter.entry, priority, client_of(dispatch), now_ns);
     }
     set_queued(dispatch, rejected != &dispatch->waiter.entry);
     if (dispatch->queued)

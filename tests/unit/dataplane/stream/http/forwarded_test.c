@@ -35,6 +35,13 @@ static void the_way_is_told_as_rfc_7239_has_it(void **state)
                                            sizeof(out) - 1);
         out[size] = '\0';
         assert_string_equal(out, rows[i].forwarded);
+        if (!strchr(rows[i].clients, ',')) {
+            const struct span client = span_of_string(rows[i].clients);
+            char one[sizeof(out)];
+            assert_int_equal(http_forwarded_write_one(client, &last, one, size), size);
+            assert_memory_equal(one, out, size);
+            assert_int_equal(http_forwarded_write_one(client, &last, one, size / 2), 0);
+        }
         // It is whole, or nothing.
         for (size_t room = 0; room < size; room++)
             assert_int_equal(
