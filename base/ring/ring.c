@@ -342,10 +342,24 @@ void ring_receive(struct ring *ring, int fd, struct ring_buffers *buffers,
 // With MSG_WAITALL the kernel goes on after a part was sent.
 #define SEND_FLAGS (MSG_NOSIGNAL | MSG_WAITALL)
 
+// A call of its own, so that the common path saves no registers.
+static __attribute__((noinline, cold)) void submit_and_send(struct ring *ring, int fd,
+                                                            const void *data, size_t size,
+                                                            struct ring_operation *operation)
+{
+    io_uring_prep_send(next_entry(ring, operation), fd, data, size, SEND_FLAGS);
+}
+
 void ring_send(struct ring *ring, int fd, const void *data, size_t size,
                struct ring_operation *operation)
 {
-    io_uring_prep_send(next_entry(ring, operation), fd, data, size, SEND_FLAGS);
+    struct io_uring_sqe *entry = io_uring_get_sqe(&ring->uring);
+    if (!entry) {
+        submit_and_send(ring, fd, data, size, operation);
+        return;
+    }
+    io_uring_prep_send(entry, fd, data, size, SEND_FLAGS);
+    io_uring_sqe_set_data(entry, operation);
 }
 
 void ring_send_quietly(struct ring *ring, int fd, const void *data, uint32_t size,

@@ -224,6 +224,7 @@ uint32_t transport_turn(struct transport *transport, uint64_t until_ns)
     uint32_t happened = turn_ring(transport, wait_ns);
     transport->calls_back = false;
     measure_load(transport, happened);
+    transport->is_batching = transport->gather_ns > 0 || happened > 2 * RING_QUIET_MAX;
     timer_wheel_advance(&transport->timers, transport->now_ns, transport);
     sockets_turn(transport);
     listeners_turn(transport);

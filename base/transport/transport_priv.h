@@ -26,7 +26,7 @@ struct socket_connection;
 struct send_copy {
     struct socket_connection *connection;
     uint32_t size, sent;
-    bool is_resent; // the socket was full, and an ordinary send has the rest
+    bool awaits_space; // the socket was full
 };
 
 struct transport {
@@ -63,6 +63,7 @@ struct transport {
     uint64_t gather_ns;   // how long an iteration waits for further events; 0: not at all
     uint64_t busy_ns;     // see gather_update()
     int32_t slow_lead;    // above 0: over three quarters of the measured requests had a slow server
+    bool is_batching;     // iterations have many events, so a send's completion costs little
     uint32_t used_copies; // a bit for each of `copies`
     struct send_copy copies[RING_QUIET_MAX];
     uint8_t copied_bytes[RING_QUIET_MAX][SEND_COPY_SIZE]; // resident only as far as it was used

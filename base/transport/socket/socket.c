@@ -352,7 +352,7 @@ void connection_expire(struct transport *transport, struct connection *connectio
     connection->mark.extensions = 0;
     // A timer that fires before looks again then.
     if (deadline_ns &&
-        (!timer_is_running(timer) || deadline_ns / transport->timers.tick_ns < timer->tick))
+        (!timer_is_running(timer) || deadline_ns < timer->tick * transport->timers.tick_ns))
         timer_start(&transport->timers, timer, deadline_ns);
 }
 

@@ -142,6 +142,8 @@ void socket_sent(struct ring_operation *operation, int32_t result, uint32_t flag
 void socket_send_failed(struct socket_connection *self, int32_t result);
 // Blocks a connection whose queue is empty until its socket is writable.
 void socket_await_space(struct socket_connection *self);
+// Takes the result of a wait for space. Returns true if the wait continues.
+bool socket_continues_waiting(struct socket_connection *self, int32_t result);
 // Accounts for bytes that have bypassed the queue.
 void socket_note_spliced(struct socket_connection *self, uint32_t size);
 // Releases the first `count` pieces of the queue.

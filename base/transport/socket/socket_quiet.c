@@ -60,32 +60,45 @@ bool sockets_need_results(const struct transport *transport)
     for (uint32_t left = transport->used_copies; left; left &= left - 1) {
         const struct send_copy *copy = &transport->copies[__builtin_ctz(left)];
         const struct socket_connection *self = copy->connection;
-        if (!copy->is_resent && (connection_is_sending(&self->base) || self->owes_sent ||
-                                 self->finish_wanted || self->stage != STAGE_OPEN))
+        if (!copy->awaits_space && (connection_is_sending(&self->base) || self->owes_sent ||
+                                    self->finish_wanted || self->stage != STAGE_OPEN))
             return true;
     }
     return false;
+}
+
+// Returns what the socket has taken of the copy's rest, or a negative errno.
+static int32_t send_rest(const struct socket_connection *self)
+{
+    const struct send_copy *copy = self->copy;
+    const ssize_t size = send(self->fd, bytes_of(self->transport, copy) + copy->sent,
+                              copy->size - copy->sent, MSG_DONTWAIT | MSG_NOSIGNAL);
+    return size < 0 ? -errno : (int32_t)size;
 }
 
 void socket_copy_sent(struct socket_connection *self, int32_t result)
 {
     struct transport *transport = self->transport;
     struct send_copy *copy = self->copy;
+    const bool is_closing = self->stage == STAGE_CLOSING;
+    if (copy->awaits_space && !is_closing) {
+        if (socket_continues_waiting(self, result))
+            return;
+        result = result < 0 ? result : send_rest(self);
+    }
     release_originals(self);
     copy->sent += result > 0 ? (uint32_t)result : 0;
     const bool is_whole = copy->sent == copy->size;
-    if (!is_whole && (result >= 0 || result == -EAGAIN) && !copy->is_resent &&
-        self->stage != STAGE_CLOSING) {
-        copy->is_resent = true;
+    if (!is_whole && (result >= 0 || result == -EAGAIN) && !is_closing) {
+        copy->awaits_space = true;
         self->credit = 0;
-        ring_send(transport->ring, self->fd, bytes_of(transport, copy) + copy->sent,
-                  copy->size - copy->sent, &self->sending);
+        ring_poll_writable(transport->ring, self->fd, &self->sending);
         return;
     }
     transport->used_copies &= ~(1U << (copy - transport->copies));
     self->copy = NULL;
     self->sends = false;
-    if (self->stage == STAGE_CLOSING) {
+    if (is_closing) {
         socket_may_go(self);
     } else if (!is_whole) {
         socket_send_failed(self, result);

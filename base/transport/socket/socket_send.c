@@ -28,7 +28,7 @@ void socket_init_credit(struct socket_connection *self)
 }
 
 // TCP counts queued bytes in `wmem_queued`, and Unix sockets in `wmem_alloc`.
-static void measure_credit(struct socket_connection *self)
+static __attribute__((noinline)) void measure_credit(struct socket_connection *self)
 {
     uint32_t info[SK_MEMINFO_VARS] = {[SK_MEMINFO_SNDBUF] = FIRST_CREDIT};
     getsockopt(self->fd, SOL_SOCKET, SO_MEMINFO, info, &(socklen_t){sizeof(info)});
@@ -62,6 +62,14 @@ uint32_t socket_window(struct connection *connection, uint32_t wanted)
     return (uint32_t)self->credit;
 }
 
+static __attribute__((noinline)) void shift_queue(struct send_queue *queue, uint32_t count,
+                                                  size_t left)
+{
+    memmove(queue->parts, queue->parts + count, left * sizeof(queue->parts[0]));
+    memmove((void *)queue->buffers, (void *)(queue->buffers + count),
+            left * sizeof(struct buffer *));
+}
+
 void socket_release_queue(struct socket_connection *self, uint32_t count)
 {
     struct send_queue *queue = self->queue;
@@ -71,11 +79,9 @@ void socket_release_queue(struct socket_connection *self, uint32_t count)
         self->base.queued_bytes -= (uint32_t)queue->parts[i].iov_len;
         buffer_release(self->transport->buffers, queue->buffers[i]);
     }
-    size_t left = self->base.queued_pieces = (uint8_t)(self->base.queued_pieces - count);
-    if (left > 0) {
-        memmove(queue->parts, queue->parts + count, left * sizeof(queue->parts[0]));
-        memmove((void *)queue->buffers, (void *)(queue->buffers + count),
-                left * sizeof(struct buffer *));
+    self->base.queued_pieces = (uint8_t)(self->base.queued_pieces - count);
+    if (self->base.queued_pieces > 0) {
+        shift_queue(queue, count, self->base.queued_pieces);
         return;
     }
     struct pool *queues = &self->transport->send_queues;
@@ -84,7 +90,7 @@ void socket_release_queue(struct socket_connection *self, uint32_t count)
 }
 
 // Moves the pieces that have to wait out of buffers that are too large for them.
-static void keep_queue(struct socket_connection *self)
+static __attribute__((noinline)) void keep_queue(struct socket_connection *self)
 {
     struct send_queue *queue = self->queue;
     for (uint32_t i = self->in_flight; queue && i < self->base.queued_pieces; i++) {
@@ -117,10 +123,8 @@ static uint32_t advance_queue(struct socket_connection *self, size_t size)
 }
 
 // Splices what it can at once. Returns false if that is nothing.
-static bool splice_queue(struct socket_connection *self)
+static __attribute__((noinline)) bool splice_queue(struct socket_connection *self)
 {
-    if (self->base.queued_bytes <= SPLICE_RUN_MIN)
-        return false;
     size_t size = splicer_send(&self->transport->splicer, self->fd, self->queue->parts,
                                self->queue->buffers, self->base.queued_pieces);
     if (size == 0)
@@ -133,7 +137,7 @@ static bool splice_queue(struct socket_connection *self)
 // A send through the ring would pin a large buffer for as long as the peer takes. A system call
 // frees it at once, and shows which bytes have to wait. The ring's send of the rest reports errors.
 // Returns true if the socket is full.
-static bool send_directly(struct socket_connection *self)
+static __attribute__((noinline)) bool send_directly(struct socket_connection *self)
 {
     const struct msghdr message = {.msg_iov = self->queue->parts,
                                    .msg_iovlen = self->base.queued_pieces};
@@ -148,7 +152,7 @@ static bool send_directly(struct socket_connection *self)
     return self->queue && (error == 0 || error == EAGAIN);
 }
 
-static int poll_now(const struct socket_connection *self)
+static __attribute__((noinline)) int poll_now(const struct socket_connection *self)
 {
     struct pollfd state = {.fd = self->fd, .events = POLLRDHUP};
     return poll(&state, 1, 0) == 1 ? state.revents : 0;
@@ -203,7 +207,7 @@ static void start_send(struct socket_connection *self)
     }
     self->owes_sent = !self->queue;
     // After a splice, sockets_turn() sends the rest, or reports that there is none.
-    if (!self->queue || splice_queue(self)) {
+    if (!self->queue || (self->base.queued_bytes > SPLICE_RUN_MIN && splice_queue(self))) {
         socket_wait(self);
         return;
     }
@@ -212,8 +216,7 @@ static void start_send(struct socket_connection *self)
     self->in_flight = self->base.queued_pieces;
     self->in_flight_bytes = self->base.queued_bytes;
     queue->zero_copy = NULL;
-    // A worker that gathers events is not woken by each completion anyway.
-    if ((self->transport->gather_ns == 0 && socket_send_quietly(self)) ||
+    if ((!self->transport->is_batching && socket_send_quietly(self)) ||
         (self->base.zero_copy_limit > 0 && socket_send_zero_copy(self)))
         return;
     if (self->in_flight == 1) {
@@ -270,15 +273,17 @@ void socket_send(struct connection *connection, const struct piece *pieces, uint
         return;
     if (!self->queue)
         self->queue = pool_at(queues, pool_acquire(queues));
-    for (uint32_t i = 0; i < count; i++) {
-        uint32_t at = connection->queued_pieces++;
-        self->queue->parts[at] = (struct iovec){.iov_base = pieces[i].buffer->data + pieces[i].at,
-                                                .iov_len = pieces[i].size};
-        self->queue->buffers[at] = pieces[i].buffer;
-        self->has_large |= pieces[i].buffer->kind == BUFFER_LARGE;
-        connection->queued_bytes += pieces[i].size;
-        spend_credit(self, pieces[i].size);
+    struct send_queue *queue = self->queue;
+    uint32_t size = 0, at = connection->queued_pieces;
+    for (const struct piece *piece = pieces; piece < pieces + count; piece++, at++) {
+        struct buffer *buffer = queue->buffers[at] = piece->buffer;
+        queue->parts[at] = (struct iovec){buffer->data + piece->at, piece->size};
+        self->has_large |= buffer->kind == BUFFER_LARGE;
+        size += piece->size;
     }
+    connection->queued_pieces = (uint8_t)at;
+    connection->queued_bytes += size;
+    spend_credit(self, size);
     send_queued(self);
 }
 
@@ -324,7 +329,6 @@ static void unblock(struct socket_connection *self)
 {
     if (self->awaits_drain)
         socket_end_drain(self);
-    self->pauses = 0;
     measure_credit(self);
     if (self->credit < CREDIT_MIN)
         self->credit = self->measured_credit = CREDIT_MIN;
@@ -347,8 +351,7 @@ void socket_send_failed(struct socket_connection *self, int32_t result)
         socket_fail(self, result < 0 ? result : -ECONNRESET);
 }
 
-// Takes the result of a wait for space. Returns true if the wait continues.
-static bool continues_waiting(struct socket_connection *self, int32_t result)
+bool socket_continues_waiting(struct socket_connection *self, int32_t result)
 {
     struct ring *ring = self->transport->ring;
     if (result == -ETIME) {
@@ -358,6 +361,7 @@ static bool continues_waiting(struct socket_connection *self, int32_t result)
         ring_pause(ring, self->pauses, &self->sending);
         self->pauses = (uint8_t)MIN(self->pauses + 1U, RING_PAUSE_DOUBLINGS);
     } else {
+        self->pauses = 0;
         return false;
     }
     return self->sends = true;
@@ -384,7 +388,7 @@ void socket_sent(struct ring_operation *operation, int32_t result, uint32_t flag
         socket_may_go(self);
         return;
     }
-    if (count == 0 && continues_waiting(self, result))
+    if (count == 0 && socket_continues_waiting(self, result))
         return;
     if (result < 0 || (count > 0 && (uint32_t)result < self->in_flight_bytes)) {
         if (count > 0 && was_given_up(self, result)) {

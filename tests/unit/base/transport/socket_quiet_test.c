@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/os/clock.h"
@@ -121,6 +122,26 @@ static void a_whole_send_is_reported_at_once_and_wakes_nobody(void **state)
     assert_int_equal(transport_counters(fixture->transport)->sent_bytes, 3);
 }
 
+static void ignore_result(struct ring_operation *operation, int32_t result, uint32_t flags)
+{
+}
+
+static void a_send_is_copied_only_after_an_iteration_with_few_events(void **state)
+{
+    struct fixture *fixture = *state;
+    struct ring_operation poll = {.done = ignore_result};
+    for (uint32_t i = 0; i <= 2 * RING_QUIET_MAX; i++)
+        ring_poll_writable(transport_ring(fixture->transport), fixture->fd, &poll);
+    send_in_a_turn(fixture, "one ");
+    assert_int_equal(fixture->transport->used_copies, 0);
+    transport_turn(fixture->transport, 0);
+    assert_int_equal(fixture->sent, 1);
+    send_in_a_turn(fixture, "two");
+    assert_int_not_equal(fixture->transport->used_copies, 0);
+    connection_finish(fixture->connection);
+    assert_string_equal(read_rest(fixture, 0), "one two");
+}
+
 // One iteration has to suffice, however long it may sleep.
 static void what_follows_a_send_does_not_wait_for_a_wake_up(void **state)
 {
@@ -157,6 +178,25 @@ static void the_end_of_the_stream_waits_for_the_copy(void **state)
     assert_string_equal(read_rest(fixture, filler_size), "one");
 }
 
+// A directory has two links, and one for each subdirectory.
+static nlink_t count_threads(void)
+{
+    struct stat status;
+    assert_int_equal(stat("/proc/self/task", &status), 0);
+    return status.st_nlink - 2;
+}
+
+// Asserts that the connection neither spins nor fails.
+static void assert_waits_quietly(struct fixture *fixture)
+{
+    const uint64_t until_ns = clock_monotonic_ns() + (200 * NANOSECONDS_PER_MILLISECOND);
+    for (uint32_t turns = 0; clock_monotonic_ns() < until_ns; turns++) {
+        assert_true(turns < 500);
+        transport_turn(fixture->transport, until_ns);
+    }
+    assert_int_equal(fixture->failed, 0);
+}
+
 // io_uring gives such a send of several pieces up, and its wait for space returns at once.
 static void a_peer_that_has_half_closed_gets_everything_without_a_spin(void **state)
 {
@@ -169,16 +209,40 @@ static void a_peer_that_has_half_closed_gets_everything_without_a_spin(void **st
             .buffer = buffer_take(transport_buffers(fixture->transport), BUFFER_SMALL), .size = 1};
         pieces[i].buffer->data[0] = (uint8_t)('a' + i);
     }
-    fixture->transport->gather_ns = 1; // so that the send is an ordinary one
+    fixture->transport->is_batching = true; // so that the send is an ordinary one
     connection_send(fixture->connection, pieces, 2);
-    const uint64_t until_ns = clock_monotonic_ns() + (200 * NANOSECONDS_PER_MILLISECOND);
-    for (uint32_t turns = 0; clock_monotonic_ns() < until_ns; turns++) {
-        assert_true(turns < 500);
-        transport_turn(fixture->transport, until_ns);
-    }
-    assert_int_equal(fixture->failed, 0);
+    assert_waits_quietly(fixture);
     connection_finish(fixture->connection);
     assert_string_equal(read_rest(fixture, filler_size), "ab");
+}
+
+static void a_copy_waits_for_a_peer_that_has_half_closed_without_a_thread(void **state)
+{
+    struct fixture *fixture = *state;
+    assert_int_equal(shutdown(fixture->peer, SHUT_WR), 0);
+    const size_t filler_size = fill(fixture);
+    const nlink_t threads = count_threads();
+    send_in_a_turn(fixture, "one");
+    assert_waits_quietly(fixture);
+    assert_true(count_threads() <= threads);
+    assert_int_not_equal(fixture->transport->used_copies, 0);
+    connection_finish(fixture->connection);
+    assert_string_equal(read_rest(fixture, filler_size), "one");
+}
+
+static void a_copy_that_waits_learns_of_a_close(void **state)
+{
+    struct fixture *fixture = *state;
+    const uint64_t deadline_ns = clock_monotonic_ns() + LONG_NS;
+    fill(fixture);
+    send_in_a_turn(fixture, "one");
+    transport_turn(fixture->transport, 0);
+    assert_int_equal(shutdown(fixture->peer, SHUT_RDWR), 0);
+    while (fixture->failed == 0) {
+        assert_true(clock_monotonic_ns() < deadline_ns);
+        transport_turn(fixture->transport, 0);
+    }
+    assert_int_equal(fixture->transport->used_copies, 0);
 }
 
 static void a_failed_send_ends_the_wait(void **state)
@@ -214,10 +278,13 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_whole_send_is_reported_at_once_and_wakes_nobody),
+        TEST(a_send_is_copied_only_after_an_iteration_with_few_events),
         TEST(what_follows_a_send_does_not_wait_for_a_wake_up),
         TEST(a_full_socket_keeps_the_order_and_survives_a_close),
         TEST(the_end_of_the_stream_waits_for_the_copy),
+        TEST(a_copy_waits_for_a_peer_that_has_half_closed_without_a_thread),
         TEST(a_peer_that_has_half_closed_gets_everything_without_a_spin),
+        TEST(a_copy_that_waits_learns_of_a_close),
         TEST(a_failed_send_ends_the_wait),
         TEST(a_break_frees_a_copy_that_waits),
     };
