@@ -2,7 +2,7 @@
 # The steps of .ci/run and .ci/release-check. All builds treat warnings as errors.
 
 # shellcheck disable=SC2034 # for .ci/release-check
-RELEASE_STEPS=(long optimized threads packages last-release kafka hardware soak other-debian)
+RELEASE_STEPS=(optimized threads soak packages last-release kafka long hardware other-debian)
 LAST_RELEASE=1a5d4ff3 # 0.5.0
 
 # debhelper would give ccache a new home for each build.

@@ -75,6 +75,14 @@ class ReleaseCheck(unittest.TestCase):
         (self.root / "build-fail-one").unlink()
         self.assertEqual((1, ["one", "three"]), self.check())
 
+    def test_a_result_names_its_commit(self):
+        git = ["git", "-C", self.root, "-c", "user.name=a", "-c", "user.email=a@example.com"]
+        subprocess.run([*git, "commit", "--quiet", "--allow-empty", "-m", "first"], check=True)
+        commit = subprocess.check_output([*git, "rev-parse", "--short", "HEAD"], text=True).strip()
+        for words in ("passed in", "passed earlier, in"):
+            self.check()
+            self.assertIn(f"{words} 0 min at {commit}\n", self.output)
+
     def test_a_changed_file_repeats_all_steps(self):
         self.check()
         self.assertEqual((0, []), self.check())
