@@ -141,7 +141,9 @@ gate = {
 # costly scenarios.
 long = {
   'stream/upgrade_stall_long': [70, 'dataplane/daemon/upgrade dataplane/daemon/log dataplane/cache'],
-  'change/busy_node_long': [1500, 'dataplane/daemon/upgrade dataplane/daemon/state dataplane/stream/worker'],
+  'change/busy_node_long': [600, 'dataplane/daemon/upgrade dataplane/daemon/state dataplane/stream/worker'],
+  'change/busy_stalled_long': [1000, 'dataplane/daemon/upgrade dataplane/daemon/state dataplane/stream/worker'],
+  'change/busy_workers_long': [900, 'dataplane/daemon/upgrade dataplane/daemon/state dataplane/stream/worker'],
   'faults/fault_sweep_long': [900, 'base/os base/ring base/transport base/ipc tests/smoke/inject_faults.c'],
   'reload/keys_long': [1200, 'base/config dataplane/daemon/config dataplane/stream/worker'],
   'stream/deadlines': [110, 'dataplane/daemon'],

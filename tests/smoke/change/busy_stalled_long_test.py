@@ -1,0 +1,18 @@
+"""Every change to a busy node whose peers have stalled."""
+
+import unittest
+
+import harness
+from change.changes import Changes
+
+
+class StalledAsRoot(Changes, unittest.TestCase):
+    stalls = True
+
+
+class StalledWithUser(Changes, unittest.TestCase):
+    user, stalls = "nobody", True
+
+
+if __name__ == "__main__":
+    harness.main()
