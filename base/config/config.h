@@ -173,7 +173,6 @@ void config_print(const struct config *config, FILE *out);
 // docs/reference/configuration.md.
 void config_print_json_schema(FILE *out);
 void config_print_reference(FILE *out);
-void config_print_key_index(FILE *out); // docs/reference/keys.md
 
 // Whether two endpoints are one place.
 bool config_same_endpoint(const struct config_endpoint *a, const struct config_endpoint *b);

@@ -3,6 +3,12 @@
 // A node of `weirctl run` has two sources: the operator's files, which Weir never writes, and the
 // revision file. A written revision ends with a stamp, which has the hash of the operator's files
 // at its commit. One rename therefore installs a revision and selects it.
+//
+// The data plane surveys the files, because it must choose without a control plane. It does so on a
+// thread, as a mount may hang. The control plane asks for a survey each second, or less often if
+// that would take over 5 % of a CPU. It reads the files itself only before it replaces a text, and
+// for a data plane that is down or of 0.5.0. Other nodes learn of an edit from a flag in the node's
+// status report.
 #pragma once
 
 #include "base/config/assemble.h"

@@ -4,6 +4,10 @@
 // A pulse carries only a term. It restarts the follower's election timer, and its reply counts for
 // the leader's quorum check. It commits nothing and confirms no read, so safety depends neither on
 // its timing nor on its order.
+//
+// Pulses have a connection of their own. If congestion stalls that one too, arriving TCP segments
+// count as pulses for up to 3 s. The timers of commands and of validation stop while large data is
+// in transit.
 #include "controlplane/cluster/replica_priv.h"
 
 // Like any message, a pulse may leave only when the term is durable. It is not worth holding.

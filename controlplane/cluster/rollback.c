@@ -11,6 +11,8 @@
 // No stored form stops 0.3.0 and admits 0.4.0. The guards therefore last as briefly as possible.
 // Once the state no longer needs the version, a snapshot replaces the commands, and every release
 // can run again.
+//
+// They do not cover stored files and erasures, which 0.2.0 would drop but 0.3.0 can read.
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "controlplane/cluster/cluster_priv.h"

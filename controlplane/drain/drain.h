@@ -15,6 +15,10 @@
 //   server.withdraw {version} -> {}: deletes an entry whose server no node has
 //
 // One thread.
+//
+// The cluster has no command for a rename. The data plane moves the drain at once, and reports the
+// move until the cluster has caught up. Its control plane drains the new name, and withdraws the
+// old entry when no node has that name. Older releases know both commands.
 #pragma once
 
 #include "controlplane/cluster/machine.h"

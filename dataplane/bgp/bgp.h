@@ -1,6 +1,14 @@
 // Announces addresses through BIRD, by keeping a host route for each in a kernel table that BIRD
 // imports (docs/topics/bgp.md). Weir never talks to BIRD, so either can restart on its own. Main
 // thread.
+//
+// A withdrawal must also happen when the data plane cannot act. BIRD therefore imports kernel
+// routes that end with the process. State written to BIRD would outlive a crash. Addresses on an
+// interface would make the host serve SSH on the VIPs. If the control plane decided, its failure
+// would withdraw a working node or leave a dead one announced.
+//
+// One working service keeps its address announced, because all nodes usually see the same service
+// fail.
 #pragma once
 
 #include "base/config/model/model.h"

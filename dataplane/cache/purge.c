@@ -6,6 +6,9 @@
 //
 // All atomic operations are sequentially consistent. A reader that races with a writer can only
 // see a purge too many.
+//
+// A list of bans, as in Varnish, makes a hit test every newer ban. An index from tags to objects
+// costs memory for each tag of each object.
 #include "base/bytes/span_text.h"
 #include "dataplane/cache/purge_priv.h"
 

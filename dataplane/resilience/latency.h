@@ -9,6 +9,10 @@
 //    the average in this way, so that a single long poll does not make a server look dead.
 //
 // One struct per server and worker. Zero means that nothing is known.
+//
+// In a simulation, peak EWMA matched fewest-outstanding with healthy servers, and had the lowest
+// p99 with slow ones. Prequal's hot-cold rule needs probes that ordinary servers do not answer.
+// Without them its data is stale, and it overloads whichever server was fastest.
 #pragma once
 
 #include <stdbool.h>

@@ -5,7 +5,19 @@
 // it last received. The echo proves that it was made after that datagram, so a recording is
 // useless. Early batches wait for their turn, and lost ones are sent again (go-back-N). When the
 // peer stops acknowledging, the queue is dropped and the stream restarts.
-// docs/internals/flow-sync.md has the format.
+// docs/internals/flow-sync.md
+//
+//   offset  bytes  field, big-endian
+//   0       2      "WS"
+//   2       1      version, 1
+//   3       1      SYNC_FLAG_*, and 2 if the sender has missed a batch
+//   4, 12   8, 8   the sender's nonce for this peer, and a counter of its datagrams
+//   20, 28  8, 8   the nonce and the counter that it last received
+//   36      4      the oldest batch that it can still send
+//   40      4      the batch that it expects next
+//   44      4      the number of this batch
+//   48             records; none in a heartbeat
+//   last    8      SipHash-2-4 of all before it, under a key derived from the secret
 #pragma once
 
 #include <stdbool.h>

@@ -1,6 +1,10 @@
 // Writes keepalived's configuration. The only texts of the user in it are the names of interfaces
 // and scripts, which validation limits to letters, digits and `-_.`. Other files have relative
 // names, because keepalived would parse the quotes and variables in the name of its directory.
+//
+// Scripts take no arguments, so no free text enters a file that root interprets. There is no
+// virtual MAC address, because AF_XDP and many VFs offer no second one. Advertisements carry a
+// placeholder address, so the nodes stay a pair while their configurations differ.
 #include <unistd.h>
 
 #include "base/config/config.h"

@@ -6,6 +6,8 @@
 //       15  a node whose failing tracked items must let such a standby take over
 //     1-14  a node that yields. It keeps serving until a peer in a better state has taken over
 //        0  a node that has left the election
+//
+// keepalived's `nopreempt` and `preempt_delay` would hold back a drain too.
 
 #include "base/number.h"
 #include "base/os/clock.h"

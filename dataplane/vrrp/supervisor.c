@@ -3,6 +3,9 @@
 // never writes to the log, which may be what blocks the data plane.
 //
 // SIGTERM, SIGINT and SIGHUP stay blocked as in the data plane. The end of the socket ends it.
+//
+// keepalived must end with the data plane and notice a hang, but survive an upgrade. The system's
+// keepalived would need a second configuration and a polling script.
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>

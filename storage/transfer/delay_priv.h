@@ -2,6 +2,9 @@
 // is a queue in which every record stays for delay_level_ms(k), so its head is always the next to
 // leave. A record that leaves goes to its target if it is due, and else to the highest level that
 // does not make it late. Memory therefore does not depend on the number of pending records.
+//
+// A record is written once for each one bit of its delay, about eight times for an hour. A heap of
+// due times would grow with the records, and would have to be rebuilt at each start.
 #pragma once
 
 #include "storage/transfer/consumer_priv.h"

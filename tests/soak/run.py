@@ -1,5 +1,13 @@
 """The soak test: an ordinary site's load on the real programs, while an operator works.
 
+In the result, EXPLAINED counts the errors that an injected event explains, and TIMEOUTS those that
+a late generator has caused. Latencies exclude deliberate waits. PEAK MIB covers the whole proxy, so
+use --only to measure one population. PEER is nginx, which runs alone, so compare its times only
+with --modules proxy.
+
+capacity.py scales the load to the machine, and modules that do not fit together take turns. The
+test fails if Weir's own CPU time is the reason for a low scale.
+
 Exit status: 0 passed; 1 failed; 2 cannot run on this machine. rig.py describes a module.
 """
 

@@ -1,6 +1,15 @@
 """Builds and runs the tests that a change can break. `make test-changed` runs this.
 
-docs/internals/testing.md#test-a-change has the rules of the selection.
+A changed file selects:
+- A file of a module: the tests that cover it. Also those that cover a file which includes its
+  header, except smoke tests. Includes are followed for one step, as the daemons include everything.
+- A test: that test.
+- A rig, a fixture or a tool: the tests that include, import, name or cover it.
+- A page: the tidy checks, and the tests that read the page.
+- A top-level build file: all tests of the gate.
+- Any other file: the tidy checks. The command lists these files at the end.
+
+A module or a shared rig selects nothing of the suite `long`. The command lists those tests.
 """
 
 import argparse

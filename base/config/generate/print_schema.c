@@ -29,7 +29,6 @@ int main(int argc, char **argv)
         return 2;
     }
     int failed = write_file(argv[1], "docs/reference/configuration.md", config_print_reference);
-    failed |= write_file(argv[1], "docs/reference/keys.md", config_print_key_index);
     failed |= write_file(argv[1], "configs/weir.schema.json", config_print_json_schema);
     return failed;
 }

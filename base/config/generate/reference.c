@@ -33,7 +33,7 @@ static const char introduction[] =
     "\n"
     "For completion and validation in an editor, put `# yaml-language-server: "
     "$schema=weir.schema.json` on the first line. The path leads from the file to "
-    "`configs/weir.schema.json`. The [index](keys.md) lists all keys alphabetically.\n";
+    "`configs/weir.schema.json`.\n";
 
 static const char syntax[] =
     "\n"
@@ -309,8 +309,10 @@ static void print_field(const struct schema_field *field, FILE *out)
         fputs("required", out);
     else if (field->initial)
         fprintf(out, "`%s`", field->initial);
+    else if (field->absent)
+        fputs(field->absent, out);
     else
-        fputs(field->absent ? field->absent : "defaults of its keys", out);
+        fputs(field->record && !field->record->scalar ? "defaults of its keys" : "none", out);
     fprintf(out, " | %s", field->help);
     if (field->restart)
         fprintf(out, " %s", restart_text(field));

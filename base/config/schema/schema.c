@@ -139,8 +139,7 @@ static const struct schema_field root_fields[] = {
      .least = 1,
      .most = INT64_MAX,
      .absent = "not managed by a cluster",
-     .help = "The revision of the cluster configuration that this file contains. The control plane "
-             "writes it. Statistics and log messages report it."},
+     .help = "The cluster's revision in this file. The control plane writes it."},
 };
 
 const struct schema_record schema_root = {

@@ -14,27 +14,26 @@ static const struct schema_field server_fields[] = {
      .type = SCHEMA_NAME,
      AT(config_server, name),
      .absent = "the `address`",
-     .help = "The name of the server, unique within its backend."},
+     .help = "The server's name, unique in its backend."},
     {.key = "address",
      .type = SCHEMA_ENDPOINT,
      AT(config_server, address),
      .required = true,
-     .help = "The address of the server. A host name is resolved again when its TTL expires; each "
-             "of its addresses is balanced as a separate server."},
+     .help = "A host name is resolved again when its TTL expires. Each of its addresses is a "
+             "separate server."},
     {.key = "weight",
      .type = SCHEMA_COUNT,
      AT(config_server, weight),
      .most = 65535,
      .initial = "1",
-     .help =
-         "The share of requests, relative to the other servers. 0: the server gets no requests."},
+     .help = "The server's relative share of requests. 0: none."},
     {.key = "priority",
      .type = SCHEMA_COUNT,
      AT(config_server, priority),
      .most = CONFIG_PRIORITY_MAX,
      .initial = "0",
      .help = "The priority group. The lowest number gets all traffic while enough of its servers "
-             "are healthy; the rest overflows to the next group. Use it for backup servers."},
+             "are healthy; the rest overflows to the next group."},
     {.key = "state",
      .type = SCHEMA_WORD,
      AT(config_server, state),
@@ -82,15 +81,14 @@ static const struct schema_field breaker_fields[] = {
      AT(config_breaker, errors_in_row),
      .most = 1000000,
      .initial = "10",
-     .help = "The breaker opens after this many consecutive failures. 0: disabled."},
+     .help = "This many consecutive failures open the breaker. 0: disabled."},
     {.key = "error-percent",
      .alias = "error-share",
      .type = SCHEMA_COUNT,
      AT(config_breaker, error_share),
      .most = 100,
      .initial = "50",
-     .help =
-         "The breaker opens when this percentage of the requests in `window` fails. 0: disabled."},
+     .help = "This percentage of failures in `window` opens it. 0: disabled."},
     {.key = "slow-threshold",
      .alias = "slow",
      .type = SCHEMA_DURATION,
@@ -98,8 +96,7 @@ static const struct schema_field breaker_fields[] = {
      .least = MILLISECOND,
      .most = 3600 * SECOND,
      .absent = "no response is slow",
-     .help = "A response is slow if its header arrives this long after the end of the request, or "
-             "later."},
+     .help = "A response is slow if its header takes this long after the request."},
     {.key = "slow-percent",
      .alias = "slow-share",
      .type = SCHEMA_COUNT,
@@ -107,8 +104,7 @@ static const struct schema_field breaker_fields[] = {
      .least = 1,
      .most = 100,
      .initial = "50",
-     .help = "The breaker opens when this percentage of the responses in `window` is slow. Needs "
-             "`slow-threshold`."},
+     .help = "This percentage of slow responses opens it. Needs `slow-threshold`."},
     {.key = "min-requests",
      .alias = "requests-least",
      .type = SCHEMA_COUNT,
@@ -116,15 +112,14 @@ static const struct schema_field breaker_fields[] = {
      .least = 1,
      .most = 1000000,
      .initial = "20",
-     .help = "The minimum number of requests in `window` for `error-percent` and `slow-percent` to "
-             "apply."},
+     .help = "The fewest requests in `window` for the percentages to apply."},
     {.key = "window",
      .type = SCHEMA_DURATION,
      AT(config_breaker, window_ns),
      .least = SECOND,
      .most = 3600 * SECOND,
      .initial = "10s",
-     .help = "The sliding window over which percentages are computed."},
+     .help = "The sliding window of the percentages."},
     {.key = "open-duration",
      .alias = "open",
      .type = SCHEMA_DURATION,
@@ -132,8 +127,7 @@ static const struct schema_field breaker_fields[] = {
      .least = 10 * MILLISECOND,
      .most = 3600 * SECOND,
      .initial = "1s",
-     .help = "How long the breaker stays open before it admits trial requests. The time doubles "
-             "with each failed trial, up to a limit."},
+     .help = "The time until trial requests, which each failed trial doubles."},
 };
 
 #define BREAKER_FIELDS (sizeof(breaker_fields) / sizeof(breaker_fields[0]))
@@ -167,17 +161,16 @@ static const struct schema_field retry_fields[] = {
      .least = 1,
      .most = 10,
      .initial = "3",
-     .help = "The maximum number of servers that receive one request. Only idempotent requests are "
-             "repeated (RFC 9110 section 9.2.2), and never on the same server. Failed connection "
-             "attempts do not count. 1: no retries, not even after a failed connection attempt."},
+     .help = "The most servers that receive one request. Only idempotent requests are repeated "
+             "(RFC 9110 section 9.2.2), and never on the same server. Failed connection attempts "
+             "do not count. 1: no retries, not even after a failed connection attempt."},
     {.key = "budget",
      .type = SCHEMA_COUNT,
      AT(config_retry, budget),
      .most = 100,
      .initial = "20",
      .help = "The percentage of the node's requests that may be retried, plus 3 retries per "
-             "second. Prevents "
-             "retry storms. Failed connection attempts do not count."},
+             "second. Failed connection attempts do not count."},
     {.key = "per-try-timeout",
      .alias = "per-try",
      .type = SCHEMA_DURATION,
@@ -185,8 +178,7 @@ static const struct schema_field retry_fields[] = {
      .least = MILLISECOND,
      .most = 3600 * SECOND,
      .absent = "a timeout is not retried",
-     .help = "The response timeout of one attempt. Setting it allows an idempotent request to be "
-             "retried after a response timeout."},
+     .help = "The response timeout of one attempt, after which an idempotent request is retried."},
     {.key = "backoff",
      .alias = "pause",
      .type = SCHEMA_DURATION,
@@ -194,8 +186,7 @@ static const struct schema_field retry_fields[] = {
      .least = MILLISECOND,
      .most = 60 * SECOND,
      .initial = "10ms",
-     .help = "The longest delay before the first retry; the actual delay is random. The limit "
-             "doubles with each further retry."},
+     .help = "The longest random delay before the first retry. It doubles with each further one."},
     {.key = "statuses",
      .type = SCHEMA_STATUSES,
      LIST_AT(config_retry, statuses, status_count),
@@ -203,8 +194,8 @@ static const struct schema_field retry_fields[] = {
      .least = 400,
      .most = 599,
      .absent = "none",
-     .help = "Status codes, or ranges of them, after which an idempotent request goes to another "
-             "server. If no retry is possible, the client gets the response."},
+     .help = "The statuses after which an idempotent request goes to another server. If no retry "
+             "is possible, the client gets the response."},
 };
 
 static const struct schema_record retry_record = {
@@ -219,10 +210,9 @@ static const struct schema_field connections_fields[] = {
      AT(config_server_connections, protocol),
      .words = words_server_protocol,
      .initial = "http1",
-     .help = "The protocol towards the servers. `http2` uses only HTTP/2: by ALPN with TLS, "
-             "and by prior knowledge without. `auto` needs TLS, and lets each server choose "
-             "between HTTP/2 and HTTP/1.1 by ALPN. `fastcgi` and `uwsgi` are for application "
-             "servers such as PHP-FPM and uWSGI."},
+     .help = "`http2` uses only HTTP/2: by ALPN with TLS, and by prior knowledge without. `auto` "
+             "needs TLS, and lets each server choose between HTTP/2 and HTTP/1.1 by ALPN. "
+             "`fastcgi` and `uwsgi` are for application servers such as PHP-FPM and uWSGI."},
     {.key = "fastcgi-keep-conn",
      .type = SCHEMA_WORD,
      AT(config_server_connections, fastcgi_keep_conn),
@@ -244,17 +234,16 @@ static const struct schema_field connections_fields[] = {
      AT(config_server_connections, idle),
      .most = 65536,
      .initial = "65536",
-     .help = "The maximum number of idle keep-alive connections per server and worker. Below it, "
-             "the node keeps as many as its recent load needed."},
+     .help = "The most idle connections per server and worker. Below it, the node keeps as many as "
+             "its recent load needed."},
     {.key = "min-idle",
      .alias = "warm",
      .type = SCHEMA_COUNT,
      AT(config_server_connections, warm),
      .most = 65536,
      .initial = "0",
-     .help = "The number of idle connections per server and worker that are opened in advance, so "
-             "that requests do not wait for a handshake. Failed attempts are repeated with "
-             "exponential backoff."},
+     .help = "The idle connections per server and worker that are opened in advance. Failed "
+             "attempts back off."},
     {.key = "idle-timeout",
      .type = SCHEMA_DURATION,
      AT(config_server_connections, idle_ns),
@@ -269,7 +258,7 @@ static const struct schema_field connections_fields[] = {
      .least = MILLISECOND,
      .most = 600 * SECOND,
      .initial = "3s",
-     .help = "The time limit for establishing a connection, including the TLS handshake."},
+     .help = "The time limit for connecting, including the TLS handshake."},
     {.key = "keepalive-time",
      .type = SCHEMA_DURATION,
      AT(config_server_connections, keepalive_ns),
@@ -291,8 +280,8 @@ static const struct schema_field connections_fields[] = {
      .type = SCHEMA_PATH,
      AT(config_server_connections, authorities),
      .most = 1023,
-     .absent = "the system's CA certificates",
-     .help = "A PEM file with the CA certificates that verify the servers' certificates."},
+     .absent = "the system's CAs",
+     .help = "A PEM file of the CAs that verify the servers."},
     {.key = "crl-file",
      .type = SCHEMA_PATH,
      AT(config_server_connections, crl_file),
@@ -306,7 +295,7 @@ static const struct schema_field connections_fields[] = {
      .least = 1,
      .most = 100,
      .absent = "100",
-     .help = "The maximum number of intermediate certificates in a server's chain."},
+     .help = "The most intermediate certificates in a server's chain."},
     {.key = "verify",
      .type = SCHEMA_WORD,
      AT(config_server_connections, verify),
@@ -328,14 +317,14 @@ static const struct schema_field connections_fields[] = {
      AT(config_server_connections, host),
      .most = TEXT_MAX,
      .absent = "the host in each server's address",
-     .help = "The name that is sent as SNI and that the servers' certificates must match."},
+     .help = "The SNI name, which the servers' certificates must match."},
     {.key = "ciphers",
      .type = SCHEMA_TEXT,
      AT(config_server_connections, ciphers),
      .most = 2047,
      .absent = "ECDHE or DHE with AES or ChaCha20",
-     .help = "The TLS 1.2 ciphers that are offered, as an OpenSSL cipher list. The default has "
-             "only forward-secret ciphers."},
+     .help = "The TLS 1.2 ciphers that are offered, as an OpenSSL cipher list. The default is "
+             "forward-secret."},
     {.key = "send-proxy-protocol",
      .alias = "proxy-header",
      .type = SCHEMA_WORD,
@@ -357,8 +346,7 @@ static const struct schema_field backend_fields[] = {
      .type = SCHEMA_NAME,
      AT(config_backend, name),
      .required = true,
-     .help = "The name by which routes and listeners refer to the backend. It must differ from all "
-             "pool names."},
+     .help = "The backend's name, which no pool may have."},
     {.key = "servers",
      .type = SCHEMA_RECORD,
      LIST_AT(config_backend, servers, server_count),
@@ -372,7 +360,7 @@ static const struct schema_field backend_fields[] = {
      AT(config_backend, discover),
      .absent = "none",
      .record = &schema_discover,
-     .help = "Service discovery, which adds and removes servers at run time."},
+     .help = "Takes servers from DNS or a file."},
     {.key = "discovered",
      .alias = "found",
      .type = SCHEMA_RECORD,
@@ -382,18 +370,17 @@ static const struct schema_field backend_fields[] = {
      .items_max = CONFIG_TOGETHER_MAX,
      .absent = "none",
      .record = &server_record,
-     .help = "The servers that service discovery found. `weir-controlplane` writes this key in "
-             "place of `discover` for its data plane."},
+     .help = "The servers that `weir-controlplane` writes in place of `discover`."},
     {.key = "balancer",
      .type = SCHEMA_WORD,
      AT(config_backend, balancer),
      .words = schema_words_stream_balancer,
      .initial = "two-choices",
-     .help = "The load balancing algorithm. `two-choices`: the better of two random servers, by "
-             "recent latency and requests in flight. `least-requests`: the server with the fewest "
-             "requests in flight. `round-robin`, `weighted-round-robin`: each server in turn. "
-             "`maglev`, `ring`: consistent hashing of `hash-by`. `failover`: one server at a "
-             "time, the first by priority and position that passes its health check."},
+     .help = "`two-choices`: the better of two random servers, by recent latency and requests in "
+             "flight. `least-requests`: the server with the fewest requests in flight. "
+             "`round-robin`, `weighted-round-robin`: each server in turn. `maglev`, `ring`: "
+             "consistent hashing of `hash-by`. `failover`: one server at a time, the first by "
+             "priority and position that passes its health check."},
     {.key = "table-size",
      COUNT_AT(config_backend, table_size, TABLE_SIZE_MIN, TABLE_SIZE_MAX),
      .initial = "16381",
@@ -457,9 +444,9 @@ static const struct schema_field backend_fields[] = {
      AT(config_backend, sticky_cookie),
      .most = TEXT_MAX,
      .absent = "none",
-     .help = "The name of a cookie that keeps a client on its server, also while that server is "
-             "drained. The value is a keyed hash of the server address; nodes with the same "
-             "`node.hash-seed` accept the same cookies."},
+     .help = "A cookie that keeps a client on its server, even a drained one. The value is a keyed "
+             "hash of the server address; nodes with the same `node.hash-seed` accept the same "
+             "cookies."},
     {.key = "sticky-cookie-attributes",
      .type = SCHEMA_RECORD,
      AT(config_backend, sticky_attributes),
@@ -504,17 +491,17 @@ static const struct schema_field backend_fields[] = {
      AT(config_backend, total_requests),
      .most = 1000000,
      .initial = "0",
-     .help = "The maximum number of requests that await a response header, per server and node. "
-             "Further requests wait in the queue. Tunnels and streaming responses do not count. 0: "
-             "unlimited."},
+     .help =
+         "The most requests that await a response header, per server and node. Further requests "
+         "wait in the queue. Tunnels and streaming responses do not count. 0: unlimited."},
     {.key = "total-connections",
      .type = SCHEMA_COUNT,
      AT(config_backend, total_connections),
      .most = 1000000,
      .initial = "0",
-     .help = "The maximum number of connections in use, per server and node, including tunnels "
-             "and streaming responses. Further requests and TCP connections wait in the "
-             "queue. Without `min-idle`, this also bounds the open connections. 0: unlimited."},
+     .help = "The most connections in use, per server and node, including tunnels and streaming "
+             "responses. Further requests and TCP connections wait in the queue. Without "
+             "`min-idle`, this also bounds the open connections. 0: unlimited."},
     {.key = "max-requests",
      .type = SCHEMA_COUNT,
      AT(config_backend, requests_max),
@@ -532,9 +519,9 @@ static const struct schema_field backend_fields[] = {
      AT(config_backend, waiting),
      .most = 1000000,
      .initial = "1024",
-     .help = "The number of requests and TCP connections that can wait while servers are at a "
-             "limit. It counts per node for `total-requests` and `total-connections`, and per "
-             "worker for `max-requests` and `max-connections`."},
+     .help = "The most requests and TCP connections that wait for servers at a limit. It counts "
+             "per node for `total-requests` and `total-connections`, and per worker for "
+             "`max-requests` and `max-connections`."},
     {.key = "queue-timeout",
      .type = SCHEMA_DURATION,
      AT(config_backend, waiting_ns),
@@ -547,9 +534,9 @@ static const struct schema_field backend_fields[] = {
      AT(config_backend, panic),
      .most = 100,
      .initial = "1",
-     .help = "The panic threshold. If fewer than this percentage of the servers in every priority "
-             "group are healthy, unhealthy servers get requests too. 1: only as a last resort, "
-             "when no server is healthy. 0: never; requests get 503 instead."},
+     .help = "If fewer than this percentage of the servers in every priority group are healthy, "
+             "unhealthy servers get requests too. 1: only when none is healthy. 0: never; requests "
+             "get 503 instead."},
     {.key = "fallback",
      .type = SCHEMA_REFERENCE,
      AT(config_backend, fallback),
@@ -593,16 +580,14 @@ static const struct schema_field backend_fields[] = {
      AT(config_backend, health),
      .absent = "no health checks",
      .record = &schema_health,
-     .help = "Active health checks of the servers."},
+     .help = "Active health checks."},
 };
 
 static const struct schema_move backend_moves[] = {{"breaker.pending", "max-requests", NULL},
                                                    {NULL, NULL, NULL}};
 
-const struct schema_record schema_backend = {
-    .name = "backend",
-    .path = "backends[]",
-    RECORD(config_backend, backend_fields),
-    .moves = backend_moves,
-    .help = "A group of servers behind the stream plane, to which Weir opens its own connections. "
-            "The packet plane uses `pools` instead."};
+const struct schema_record schema_backend = {.name = "backend",
+                                             .path = "backends[]",
+                                             RECORD(config_backend, backend_fields),
+                                             .moves = backend_moves,
+                                             .help = "A group of servers behind the stream plane."};

@@ -11,8 +11,8 @@ static const struct schema_field log_fields[] = {
      .most = 1023,
      .restart = true,
      .help = "The file or block device that holds all topics. A missing file is created; its file "
-             "system must support direct I/O (ext4, XFS). Weir formats an existing file or device "
-             "only if it contains nothing but zeros."},
+             "system must support direct I/O (ext4, XFS). Weir formats an existing one only if it "
+             "is all zeros."},
     {.key = "size",
      .type = SCHEMA_SIZE,
      AT(config_log, size_bytes),
@@ -20,8 +20,7 @@ static const struct schema_field log_fields[] = {
      .most = 256 * TEBI,
      .absent = "1GiB for a new file; an existing file keeps its size",
      .restart = true,
-     .help = "The size of the file. Increase it and restart to grow the log; a log cannot shrink. "
-             "A block device is always used in full."},
+     .help = "The file's size, which can only grow. A block device is used in full."},
     {.key = "memory",
      .type = SCHEMA_SIZE,
      AT(config_log, memory_bytes),
@@ -47,14 +46,14 @@ static const struct schema_field log_fields[] = {
      .required = true,
      .own = true,
      .restart = true,
-     .help = "The address on which the Kafka broker listens, usually with port 9092."},
+     .help = "The Kafka broker's address, usually with port 9092."},
     {.key = "tls",
      .type = SCHEMA_RECORD,
      AT(config_log, tls),
      .absent = "not encrypted",
      .record = &schema_tls,
      .restart = true,
-     .help = "TLS for Kafka clients (`security.protocol=ssl`), with the same keys as a listener."},
+     .help = "TLS for Kafka clients (`security.protocol=ssl`)."},
     {.key = "host",
      .type = SCHEMA_TEXT,
      AT(config_log, host),
@@ -71,15 +70,14 @@ static const struct schema_field log_fields[] = {
      .most = 1024,
      .initial = "1",
      .restart = true,
-     .help = "The number of partitions of a topic that is created automatically when a client asks "
-             "for it. 0 disables automatic creation."},
+     .help = "The partitions of an automatically created topic. 0 disables that."},
     {.key = "retention",
      .type = SCHEMA_DURATION,
      AT(config_log, retention_ns),
      .least = SECOND,
      .most = 36500 * DAY,
      .initial = "7d",
-     .help = "The default `retention.ms` of new topics. Existing topics keep their value."},
+     .help = "The default `retention.ms` of new topics."},
     {.key = "retention-bytes",
      .type = SCHEMA_SIZE,
      AT(config_log, retention_bytes),
@@ -115,7 +113,7 @@ static const struct schema_field log_fields[] = {
      .record = &schema_delay_topic,
      .items_max = 256,
      .absent = "none",
-     .help = "The topics whose records are delivered to another topic when they are due."},
+     .help = "Topics that hold records until they are due."},
     {.key = "max-delayed-percent",
      .type = SCHEMA_COUNT,
      AT(config_log, max_delayed_percent),
@@ -130,7 +128,7 @@ static const struct schema_field log_fields[] = {
      .items_max = CONFIG_LOG_USERS_MAX,
      .absent = "no authentication: every client may do everything",
      .record = &schema_log_user,
-     .help = "The users of the log, with their credentials, rights and quotas."},
+     .help = "Credentials, rights and quotas."},
 };
 
 const struct schema_record schema_log = {

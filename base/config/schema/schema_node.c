@@ -28,11 +28,10 @@ static const struct schema_field log_fields_table[] = {
      .help = "`text` is for reading. `json` writes one object per line."},
 };
 
-static const struct schema_record log_record = {
-    .name = "log",
-    .path = "node.log",
-    RECORD(config_node, log_fields_table),
-    .help = "Diagnostic messages, which are written to standard error."};
+static const struct schema_record log_record = {.name = "log",
+                                                .path = "node.log",
+                                                RECORD(config_node, log_fields_table),
+                                                .help = "Diagnostic messages, on standard error."};
 
 static const struct schema_field syn_attack_fields[] = {
     {.key = "threshold",
@@ -67,10 +66,10 @@ static const struct schema_field flows_fields[] = {
      .most = FLOWS_MAX,
      .initial = "262144",
      .restart = true,
-     .help = "The capacity of each worker's flow table. A NAT flow takes two entries, one per "
-             "direction. An entry takes 26 bytes (IPv6: 52), plus 32 with NAT. The last eighth of "
-             "the table is reserved for NAT and FullNAT, and half of that for TCP. The memory must "
-             "be available at startup and is used as flows arrive."},
+     .help = "The entries of each worker's flow table. A NAT flow takes two. An entry takes 26 "
+             "bytes (IPv6: 52), plus 32 with NAT. The last eighth of the table is reserved for NAT "
+             "and FullNAT, and half of that for TCP. The memory must be available at startup and "
+             "is used as flows arrive."},
     {.key = "tcp-opening",
      .type = SCHEMA_DURATION,
      AT(config_flows, tcp_opening_ns),
@@ -86,8 +85,8 @@ static const struct schema_field flows_fields[] = {
      .least = 100 * MILLISECOND,
      .most = 7 * DAY,
      .initial = "15m",
-     .help = "Idle timeout of an established TCP flow. Set it longer than the keep-alive interval "
-             "of the services."},
+     .help = "Idle timeout of an established TCP flow. Keep it above the services' keep-alive "
+             "interval."},
     {.key = "tcp-closing",
      .type = SCHEMA_DURATION,
      AT(config_flows, tcp_closing_ns),
@@ -111,22 +110,22 @@ static const struct schema_field flows_fields[] = {
      .initial = "65536",
      .restart = true,
      .help = "The capacity of the affinity table, in clients per worker. The workers share one "
-             "table, and an entry takes 40 bytes. When the table is full, Weir first evicts "
-             "clients without a confirmed flow, then the entry that expires soonest."},
+             "table, and an entry takes 40 bytes. A full table first evicts clients without a "
+             "confirmed flow, then the entry that expires soonest."},
 };
 
-static const struct schema_record flows_record = {
-    .name = "flows",
-    .path = "node.flows",
-    RECORD(config_flows, flows_fields),
-    .help = "Connection tracking in the packet plane. Each worker has its own flow table."};
+static const struct schema_record flows_record = {.name = "flows",
+                                                  .path = "node.flows",
+                                                  RECORD(config_flows, flows_fields),
+                                                  .help =
+                                                      "Connection tracking in the packet plane."};
 
 static const struct schema_field node_fields[] = {
     {.key = "name",
      .type = SCHEMA_NAME,
      AT(config_node, name),
      .absent = "`--name`, or else the host name",
-     .help = "The name of this node in logs and statistics."},
+     .help = "This node's name."},
     {.key = "cores",
      .type = SCHEMA_CORES,
      LIST_AT(config_node, cores, core_count),
@@ -134,33 +133,32 @@ static const struct schema_field node_fields[] = {
      .items_max = CONFIG_WORKERS_MAX,
      .most = CORE_MAX,
      .restart = true,
-     .help = "The CPUs of the packet workers, one worker per CPU, as numbers and ranges: `[1, "
-             "4-7]`. Leave CPU 0 to the kernel if you can."},
+     .help = "The packet workers' CPUs, one each, as in `[1, 4-7]`. Leave CPU 0 to the kernel if "
+             "you can."},
     {.key = "poll",
      .type = SCHEMA_WORD,
      AT(config_node, poll),
      .words = words_poll,
      .initial = "adaptive",
-     .help = "How packet workers wait for packets. `busy`: they never sleep, which gives the "
-             "lowest latency and uses a whole CPU each. `adaptive`: an idle worker sleeps for "
-             "increasing intervals."},
+     .help = "`busy`: packet workers never sleep, which gives the lowest latency and uses a whole "
+             "CPU each. `adaptive`: an idle worker sleeps for increasing intervals."},
     {.key = "sleep-max",
      .type = SCHEMA_DURATION,
      AT(config_node, sleep_max_ns),
      .least = MICROSECOND,
      .most = 100 * MILLISECOND,
      .initial = "200us",
-     .help = "The longest sleep of an idle packet worker with `poll: adaptive`. The first packet "
-             "after an idle period may wait this long."},
+     .help = "The longest sleep of an idle packet worker with `poll: adaptive`. A packet may wait "
+             "this long."},
     {.key = "burst-size",
      .type = SCHEMA_COUNT,
      AT(config_node, burst_size),
      .least = 1,
      .most = 32,
      .initial = "32",
-     .help = "The most packets that a worker takes from a queue at once. It never waits for a "
-             "full burst. A smaller value costs throughput, and lets a worker alternate sooner "
-             "between busy ports. NICs and bonds need a multiple of 8."},
+     .help = "The most packets that a worker takes from a queue at once. It never waits for a full "
+             "burst. A smaller value costs throughput, but alternates sooner between busy ports. "
+             "NICs and bonds need a multiple of 8."},
     {.key = "memory",
      .type = SCHEMA_SIZE,
      AT(config_node, memory_bytes),
@@ -168,18 +166,17 @@ static const struct schema_field node_fields[] = {
      .most = TEBI,
      .initial = "512MiB",
      .restart = true,
-     .help = "The memory that DPDK gets for packet buffers and queues, per node. With huge "
-             "pages or the default value, Weir takes more if the ports need it. The stream plane "
-             "uses `stream.memory`."},
+     .help =
+         "DPDK's memory for packet buffers and queues, per node. With huge pages or the default "
+         "value, Weir takes more if the ports need it. The stream plane uses `stream.memory`."},
     {.key = "huge-pages",
      .type = SCHEMA_WORD,
      AT(config_node, huge_pages),
      .words = words_huge_pages,
      .initial = "auto",
      .restart = true,
-     .help = "Whether DPDK uses huge pages. `on`: Weir does not start without enough of them. "
-             "`auto`: Weir uses them if there are enough, and otherwise logs a warning and uses "
-             "ordinary memory. `off`: Weir uses ordinary memory."},
+     .help = "Whether DPDK uses huge pages. With too few, `on` fails the start, and `auto` warns "
+             "and uses ordinary memory."},
     {.key = "user",
      .type = SCHEMA_TEXT,
      AT(config_node, user),
@@ -187,9 +184,8 @@ static const struct schema_field node_fields[] = {
      .most = USER_NAME_MAX,
      .absent = "the user that starts Weir",
      .restart = true,
-     .help = "The user that the data plane runs as, by name or number. Weir starts as root, opens "
-             "its ports and gives up all privileges. The control plane then gives up its own too. "
-             "The packages create the user `weir`."},
+     .help = "The data plane's user, by name or number. Both daemons start as root, and then give "
+             "up their privileges. The packages create the user `weir`."},
     {.key = "group",
      .type = SCHEMA_TEXT,
      AT(config_node, group),
@@ -197,27 +193,25 @@ static const struct schema_field node_fields[] = {
      .most = USER_NAME_MAX,
      .absent = "the primary group of `user`",
      .restart = true,
-     .help = "The primary group of the data plane, by name or number. The data plane also has the "
-             "other groups of `user`."},
+     .help = "The data plane's primary group, by name or number. The other groups of `user` stay."},
     {.key = "socket",
      .type = SCHEMA_PATH,
      AT(config_node, socket),
      .most = SOCKET_PATH_MAX,
      .initial = "/run/weir/dataplane.sock",
      .restart = true,
-     .help = "The Unix socket on which the data plane listens for `weirctl`."},
+     .help = "The data plane's socket for `weirctl`."},
     {.key = "hash-seed",
      .type = SCHEMA_COUNT,
      AT(config_node, hash_seed),
      .secret = SCHEMA_SECRET,
      .most = UINT64_MAX,
      .initial = "0",
-     .help = "The secret key of the balancers' hash. Nodes that share a VIP need the same seed, so "
-             "that they send a flow to the same server. An attacker who knows the seed and the "
-             "servers can direct many connections at one server. If clients are untrusted, set a "
-             "random value (`od -An -N8 -tu8 /dev/urandom`) and keep it secret. Weir warns at "
-             "startup if a pool with several servers uses the default. The keys of SYN "
-             "cookies are derived from the seed; with the default, they are random."},
+     .help = "The secret key of the balancers' hash. Nodes that share a VIP need the same seed. An "
+             "attacker who knows it and the servers can aim many connections at one server, so set "
+             "a random value (`od -An -N8 -tu8 /dev/urandom`). Weir warns if a pool with several "
+             "servers uses the default. The keys of SYN cookies derive from the seed, and are "
+             "random with the default."},
     {.key = "log",
      .type = SCHEMA_RECORD,
      .record = &log_record,
@@ -237,5 +231,4 @@ static const struct schema_field node_fields[] = {
 const struct schema_record schema_node = {.name = "node",
                                           .path = "node",
                                           RECORD(config_node, node_fields),
-                                          .help = "Settings of this machine: its name, its packet "
-                                                  "workers, their memory and the control socket."};
+                                          .help = "Settings of this machine."};

@@ -13,9 +13,8 @@ static const struct schema_field member_fields[] = {
      .type = SCHEMA_NAME,
      AT(config_member, name),
      .absent = "its address",
-     .help = "The name of the server in commands and statistics, unique in its pool. Flows, "
-             "counters and hash positions follow the address and port, so renaming a server does "
-             "not affect them."},
+     .help = "The server's name, unique in its pool. Flows, counters and hash positions follow the "
+             "address and port instead."},
     {.key = "address",
      .type = SCHEMA_ADDRESS,
      AT(config_member, address),
@@ -34,8 +33,7 @@ static const struct schema_field member_fields[] = {
      AT(config_member, weight),
      .most = 65535,
      .initial = "1",
-     .help = "The server's share of new flows, relative to the other servers. A server of weight 0 "
-             "gets no new flows."},
+     .help = "The server's relative share of new flows. 0: none."},
     {.key = "state",
      .type = SCHEMA_WORD,
      AT(config_member, state),
@@ -79,16 +77,15 @@ static const struct schema_field affinity_fields[] = {
      .least = 1,
      .most = 32,
      .initial = "32",
-     .help = "The number of leading bits of an IPv4 address that identify a client. With 24, a "
-             "whole /24 network counts as one client."},
+     .help = "The leading bits of an IPv4 address that identify a client."},
     {.key = "prefix-ipv6",
      .type = SCHEMA_COUNT,
      AT(config_affinity, prefix_ipv6),
      .least = 1,
      .most = 128,
      .initial = "64",
-     .help = "The number of leading bits of an IPv6 address that identify a client. The temporary "
-             "addresses of a host share the first 64."},
+     .help = "The leading bits of an IPv6 address that identify a client. The temporary addresses "
+             "of a host share the first 64."},
 };
 
 static const struct schema_record affinity_record = {
@@ -96,31 +93,29 @@ static const struct schema_record affinity_record = {
     .path = "pools[].affinity",
     RECORD(config_affinity, affinity_fields),
     .help = "Client affinity (source persistence): new flows of a client go to the server of its "
-            "previous flow, with any balancer and on all workers. When the servers change, known "
-            "clients keep their servers, and other clients are balanced over the new set."};
+            "previous flow, with any balancer and on all workers. Known clients keep their servers "
+            "when others change."};
 
 static const struct schema_field pool_fields[] = {
     {.key = "name",
      .type = SCHEMA_NAME,
      AT(config_pool, name),
      .required = true,
-     .help = "The name by which VIPs refer to the pool."},
+     .help = "The pool's name."},
     {.key = "balancer",
      .type = SCHEMA_WORD,
      AT(config_pool, balancer),
      .words = schema_words_balancer,
      .initial = "maglev",
-     .help =
-         "The algorithm that selects a server for a new flow. `maglev` hashes the flow; shares are "
-         "even, and few flows move when servers change. `ring` hashes the flow on a "
-         "consistent-hash ring; the fewest flows move, and shares are less even. `source-hash` "
-         "hashes the client address. These three choose the same server on all nodes with the same "
-         "`node.hash-seed`. `round-robin` ignores weights, and `weighted-round-robin` follows "
-         "them. `two-choices` draws two servers by weight and takes the one with fewer flows. "
-         "`least-connections` scans all servers, which suits up to a few hundred. Both count the "
-         "flows of the node, or of one worker above 250,000 compared servers per second or 16,384 "
-         "compared servers times workers. `failover` takes the first available server in file "
-         "order."},
+     .help = "`maglev` hashes the flow; shares are even, and few flows move when servers change. "
+             "`ring` hashes the flow on a consistent-hash ring; the fewest flows move, and shares "
+             "are less even. `source-hash` hashes the client address. These three choose the same "
+             "server on all nodes with the same `node.hash-seed`. `round-robin` ignores weights, "
+             "and `weighted-round-robin` follows them. `two-choices` draws two servers by weight "
+             "and takes the one with fewer flows. `least-connections` scans all servers, which "
+             "suits up to a few hundred. Both count the flows of the node, or of one worker above "
+             "250,000 compared servers per second or 16,384 compared servers times workers. "
+             "`failover` takes the first available server in file order."},
     {.key = "table-size",
      COUNT_AT(config_pool, table_size, TABLE_SIZE_MIN, TABLE_SIZE_MAX),
      .initial = "16381",
@@ -137,17 +132,17 @@ static const struct schema_field pool_fields[] = {
      AT(config_pool, forward),
      .words = schema_words_forward,
      .initial = "nat",
-     .help = "The forwarding method. `nat` rewrites the destination (DNAT); Weir must be the "
-             "servers' gateway. `fullnat` also rewrites the source to one of the outgoing port's "
-             "`local-addresses`, so servers need no setup; it also connects IPv6 clients to IPv4 "
-             "servers (NAT64). `static-nat` is `nat` whose replies need no flow, so any node can "
-             "translate them; each server address and port must belong to one VIP. `direct` is "
-             "layer 2 direct server return (DSR): Weir rewrites only "
-             "the MAC address, and the server has the VIP on its loopback interface and replies to "
-             "the client itself. The tunnels are DSR across routers, with outer headers of the "
-             "server's IP version: `ipip` adds 20 bytes (IPv6: 40), `gre` 4 more than that, and "
-             "`gue` 12 more. `gue` uses UDP port 6080, so it spreads over the server's receive "
-             "queues and passes networks that route only TCP and UDP."},
+     .help =
+         "`nat` rewrites the destination (DNAT); Weir must be the servers' gateway. `fullnat` also "
+         "rewrites the source to one of the outgoing port's `local-addresses`, so servers need no "
+         "setup; it also connects IPv6 clients to IPv4 servers (NAT64). `static-nat` is `nat` "
+         "whose replies need no flow, so any node can translate them; each server address and port "
+         "must belong to one VIP. `direct` is layer 2 direct server return (DSR): Weir rewrites "
+         "only the MAC address, and the server has the VIP on its loopback interface and replies "
+         "to the client itself. The tunnels are DSR across routers, with outer headers of the "
+         "server's IP version: `ipip` adds 20 bytes (IPv6: 40), `gre` 4 more than that, and `gue` "
+         "12 more. `gue` uses UDP port 6080, so it spreads over the server's receive queues and "
+         "passes networks that route only TCP and UDP."},
     {.key = "client-address",
      .type = SCHEMA_WORD,
      AT(config_pool, client_address),
@@ -167,10 +162,9 @@ static const struct schema_field pool_fields[] = {
      .least = SECOND,
      .most = DAY,
      .absent = "none",
-     .help =
-         "The time over which a server's share rises in equal steps from one sixteenth to its full "
-         "weight. It applies when a server is added, becomes healthy, or returns from drain or "
-         "weight 0. It is not allowed with `round-robin` and `failover`, which ignore weights."},
+     .help = "The time over which a server's share rises in equal steps from one sixteenth to its "
+             "full weight. It applies to a new, recovered or undrained server, and after weight 0. "
+             "`round-robin` and `failover` refuse it."},
     {.key = "affinity",
      .type = SCHEMA_RECORD,
      AT(config_pool, affinity),
@@ -201,24 +195,22 @@ static const struct schema_field pool_fields[] = {
      AT(config_pool, panic),
      .most = 100,
      .initial = "1",
-     .help = "The panic threshold. If fewer than this percentage of the active members are up, "
-             "members that are down get new flows too. 1: only as a last resort, when none is up. "
-             "0: never. `failover` panics only when none is up. When none is up, a healthy "
-             "`fallback` server is used instead."},
+     .help = "If fewer than this percentage of the active members are up, members that are down "
+             "get new flows too. 1: only when none is up. 0: never. `failover` panics only when "
+             "none is up. When none is up, a healthy `fallback` server is used instead."},
     {.key = "reset-connections",
      .type = SCHEMA_WORD,
      AT(config_pool, reset_connections),
      .words = reset_words,
      .initial = "never",
-     .help = "Resets the TCP connections of a server, so that clients reconnect at once. `down`: "
-             "when the server fails its health check, unless the pool panics. `down-or-removed`: "
-             "also when it leaves the pool. `never`: connections stay with their server."},
+     .help = "Resets a server's TCP connections. `down`: when the server fails its health check, "
+             "unless the pool panics. `down-or-removed`: also when it leaves the pool."},
     {.key = "health",
      .type = SCHEMA_RECORD,
      AT(config_pool, health),
      .absent = "no health checks",
      .record = &schema_health,
-     .help = "Active health checks of the servers."},
+     .help = "Active health checks."},
     {.key = "rate-limits",
      .type = SCHEMA_REFERENCE,
      LIST_AT(config_pool, rate_limits, rate_limit_count),
@@ -240,7 +232,7 @@ static const struct schema_field pool_fields[] = {
      AT(config_pool, discover),
      .absent = "none",
      .record = &schema_discover,
-     .help = "Service discovery: adds and removes servers as DNS or a file lists them."},
+     .help = "Takes servers from DNS or a file."},
     {.key = "discovered",
      .alias = "found",
      .type = SCHEMA_RECORD,
@@ -250,13 +242,10 @@ static const struct schema_field pool_fields[] = {
      .items_max = CONFIG_TOGETHER_MAX,
      .absent = "none",
      .record = &member_record,
-     .help = "The servers that discovery found. `weir-controlplane` writes this in place of "
-             "`discover` in the data plane's file."},
+     .help = "The servers that `weir-controlplane` writes in place of `discover`."},
 };
 
-const struct schema_record schema_pool = {
-    .name = "pool",
-    .path = "pools[]",
-    RECORD(config_pool, pool_fields),
-    .help =
-        "A group of servers that provide the same layer 4 service. Several VIPs can share a pool."};
+const struct schema_record schema_pool = {.name = "pool",
+                                          .path = "pools[]",
+                                          RECORD(config_pool, pool_fields),
+                                          .help = "The servers of one or more VIPs."};

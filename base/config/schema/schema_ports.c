@@ -21,11 +21,10 @@ static const struct schema_field route_fields[] = {
              "`to`."},
 };
 
-static const struct schema_record route_record = {
-    .name = "route",
-    .path = "ports[].routes[]",
-    RECORD(config_route, route_fields),
-    .help = "A static route through a router on this port."};
+static const struct schema_record route_record = {.name = "route",
+                                                  .path = "ports[].routes[]",
+                                                  RECORD(config_route, route_fields),
+                                                  .help = "A static route."};
 
 static const char *const words_transit[] = {"drop", "kernel", NULL};
 
@@ -36,15 +35,14 @@ static const struct schema_field punt_fields[] = {
      .required = true,
      .most = INTERFACE_NAME_MAX,
      .restart = true,
-     .help = "The name of the TAP interface that Weir creates."},
+     .help = "The TAP interface that Weir creates."},
     {.key = "rate",
      .type = SCHEMA_RATE,
      AT(config_punt, rate_per_second),
      .least = 1,
      .most = PUNT_RATE_MAX,
      .initial = "10000/s",
-     .help = "The most packets that each worker passes to the kernel. Excess packets are dropped "
-             "and counted."},
+     .help = "The most packets that each worker passes to the kernel. It drops the rest."},
     {.key = "rate-limits",
      .type = SCHEMA_REFERENCE,
      LIST_AT(config_punt, rate_limits, rate_limit_count),
@@ -59,9 +57,8 @@ static const struct schema_field punt_fields[] = {
      .words = words_transit,
      .initial = "drop",
      .help = "What happens to packets that belong to no service and are addressed outside the "
-             "port's networks, such as outgoing connections of servers behind NAT. `drop`: they "
-             "are dropped with the reason `transit`. `kernel`: they go to the kernel, which must "
-             "forward (`ip_forward`) and filter them, using the ports' routes."},
+             "port's networks, such as outgoing connections of servers behind NAT. With `kernel`, "
+             "the kernel must forward (`ip_forward`) and filter them, by the ports' routes."},
 };
 
 static const struct schema_record punt_record = {
@@ -113,11 +110,10 @@ static const struct schema_field bond_fields[] = {
      .help = "`802.3ad` drops a member whose partner is silent for 90 s (`slow`) or 3 s (`fast`)."},
 };
 
-static const struct schema_record bond_record = {
-    .name = "bond",
-    .path = "ports[].bond",
-    RECORD(config_bond, bond_fields),
-    .help = "Link aggregation: the members of a bonding device and how they share the traffic."};
+static const struct schema_record bond_record = {.name = "bond",
+                                                 .path = "ports[].bond",
+                                                 RECORD(config_bond, bond_fields),
+                                                 .help = "Link aggregation."};
 
 const char *const config_link_speeds[] = {"auto", "100M", "1G",   "2500M", "5G",   "10G", "25G",
                                           "40G",  "50G",  "100G", "200G",  "400G", NULL};
@@ -160,7 +156,7 @@ static const struct schema_field port_fields[] = {
      AT(config_port, name),
      .required = true,
      .restart = true,
-     .help = "The name of the port in statistics, commands and logs."},
+     .help = "The port's name."},
     {.key = "device",
      .type = SCHEMA_DEVICE,
      AT(config_port, device),
@@ -193,7 +189,7 @@ static const struct schema_field port_fields[] = {
      .restart = true,
      .help = "The 802.1Q VLAN ID of the port's frames. Ports that share a device need the same "
              "`queues` and `descriptors`, and at most one of them may be untagged. Frames of other "
-             "VLANs are dropped with the reason `vlan-unknown`."},
+             "VLANs are dropped."},
     {.key = "queues",
      .type = SCHEMA_COUNT,
      AT(config_port, queues),
@@ -201,7 +197,7 @@ static const struct schema_field port_fields[] = {
      .most = CONFIG_WORKERS_MAX,
      .absent = "one per worker",
      .restart = true,
-     .help = "The number of receive queues. Weir uses at most one per packet worker."},
+     .help = "The number of receive queues, at most one per packet worker."},
     {.key = "descriptors",
      .type = SCHEMA_COUNT,
      AT(config_port, descriptors),
@@ -209,7 +205,7 @@ static const struct schema_field port_fields[] = {
      .most = 32768,
      .initial = "1024",
      .restart = true,
-     .help = "The size of each queue, in packets. Weir rounds it up to a power of two."},
+     .help = "The packets in each queue, rounded up to a power of two."},
     {.key = "mtu",
      .type = SCHEMA_COUNT,
      AT(config_port, mtu),
@@ -250,8 +246,7 @@ static const struct schema_field port_fields[] = {
      .shorthand = true,
      .items_max = 2,
      .absent = "none",
-     .help = "The default gateway, at most one per IP version. This is short for a route to "
-             "`0.0.0.0/0` or `::/0`."},
+     .help = "The default gateway, at most one per IP version."},
     {.key = "routes",
      .type = SCHEMA_RECORD,
      LIST_AT(config_port, routes, route_count),

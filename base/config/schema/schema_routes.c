@@ -30,7 +30,7 @@ static const struct schema_field condition_fields[] = {
      .secret = SCHEMA_SECRET,
      .most = VALUE_MAX,
      .absent = "none",
-     .help = "A regular expression that must be found in the value."},
+     .help = "A regular expression to find in the value."},
     {.key = "negate",
      .type = SCHEMA_WORD,
      AT(config_condition, negate),
@@ -42,7 +42,7 @@ static const struct schema_field condition_fields[] = {
      AT(config_condition, ignore_case),
      .words = schema_words_switch,
      .absent = "off",
-     .help = "Compares `value` or `regex` without regard to the case of ASCII letters."},
+     .help = "Ignores the case of ASCII letters in `value` or `regex`."},
 };
 
 static const struct schema_record condition_record = {
@@ -63,7 +63,7 @@ static const struct schema_field share_fields[] = {
      AT(config_share, weight),
      .most = 65535,
      .initial = "1",
-     .help = "The size of this share, relative to the other weights."},
+     .help = "The relative size of this share."},
     SHARE_KEY_SHARD_ID,
 };
 
@@ -147,7 +147,7 @@ static const struct schema_field edit_fields[] = {
      .condition = true,
      .items_max = CONFIG_MATCHES_MAX,
      .absent = "always",
-     .help = "Conditions on the request, all of which must hold for this change."},
+     .help = "Conditions on the request, which must all hold."},
     {.key = "statuses",
      .type = SCHEMA_STATUSES,
      LIST_AT(config_edit, statuses, status_count),
@@ -238,7 +238,7 @@ static const struct schema_field route_fields[] = {
      .type = SCHEMA_NAME,
      AT(config_http_route, name),
      .required = true,
-     .help = "The route's name in logs and metrics."},
+     .help = "The route's name."},
     {.key = "listeners",
      .type = SCHEMA_REFERENCE,
      LIST_AT(config_http_route, listeners, listener_count),
@@ -308,7 +308,7 @@ static const struct schema_field route_fields[] = {
      .items_max = CONFIG_MATCHES_MAX,
      .absent = "any",
      .record = &condition_record,
-     .help = "Request headers, all of which must be present."},
+     .help = "Request headers, all required."},
     {.key = "cookies",
      .type = SCHEMA_RECORD,
      LIST_AT(config_http_route, cookies, cookie_count),
@@ -316,7 +316,7 @@ static const struct schema_field route_fields[] = {
      .items_max = CONFIG_MATCHES_MAX,
      .absent = "any",
      .record = &condition_record,
-     .help = "Cookies, all of which must be present."},
+     .help = "Cookies, all required."},
     {.key = "query-params",
      .alias = "queries",
      .type = SCHEMA_RECORD,
@@ -325,7 +325,7 @@ static const struct schema_field route_fields[] = {
      .items_max = CONFIG_MATCHES_MAX,
      .absent = "any",
      .record = &condition_record,
-     .help = "Query parameters, all of which must be present. They are compared after decoding."},
+     .help = "Query parameters, all required. They are compared after decoding."},
     {.key = "from",
      .type = SCHEMA_NETWORK,
      LIST_AT(config_http_route, from, from_count),
@@ -341,7 +341,7 @@ static const struct schema_field route_fields[] = {
      .condition = true,
      .items_max = CONFIG_MATCHES_MAX,
      .absent = "any",
-     .help = "Conditions on variables and maps, all of which must hold."},
+     .help = "Conditions on variables and maps, which must all hold."},
     {.key = "backend",
      .type = SCHEMA_REFERENCE,
      AT(config_http_route, backend),
@@ -451,7 +451,7 @@ static const struct schema_field route_fields[] = {
      .absent = "none",
      .ordered = true,
      .record = &schema_edit,
-     .help = "Headers to set, add or remove in the request, after those of the listener."},
+     .help = "Header edits for the request, after those of the listener."},
     {.key = "response-headers",
      .type = SCHEMA_RECORD,
      LIST_AT(config_http_route, response_edits, response_edit_count),
@@ -459,9 +459,8 @@ static const struct schema_field route_fields[] = {
      .absent = "none",
      .ordered = true,
      .record = &schema_edit,
-     .help =
-         "Headers to set, add or remove in the response, after those of the listener. They also "
-         "apply to redirects and errors that Weir generates."},
+     .help = "Header edits for the response, after those of the listener. They also apply to "
+             "redirects and errors that Weir generates."},
     {.key = "response-cookies",
      .type = SCHEMA_RECORD,
      LIST_AT(config_http_route, cookie_edits, cookie_edit_count),
@@ -556,5 +555,5 @@ const struct schema_record schema_route = {
     .path = "routes[]",
     RECORD(config_http_route, route_fields),
     .moves = route_moves,
-    .help = "The first route whose conditions all match handles a request. A request that matches "
-            "no route goes to the listener's `backend`, or gets 404."};
+    .help = "The first route whose conditions all match handles a request. Without one, the "
+            "listener's `backend` does, or the request gets 404."};

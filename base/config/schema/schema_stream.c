@@ -49,8 +49,8 @@ static const struct schema_record access_log_record = {
     .path = "stream.access-log",
     RECORD(config_access_log, access_log_fields),
     .scalar = true,
-    .help = "One line for each request, and for each connection without HTTP. Logging never delays "
-            "a request: lines that cannot be written in time are dropped and counted."};
+    .help = "Logging never delays a request: lines that cannot be written in time are dropped and "
+            "counted."};
 
 static const struct schema_field stream_fields[] = {
     {.key = "cores",
@@ -61,10 +61,10 @@ static const struct schema_field stream_fields[] = {
      .items_max = CONFIG_STREAM_CORES_MAX,
      .most = 1023,
      .restart = true,
-     .help = "The CPUs for stream workers, one worker on each, written as in `node.cores`. They "
-             "may overlap with those. The default is 1 to 256 workers. It stays within the "
-             "cgroup's CPU quota, less the packet workers, and without `memory` within one worker "
-             "per 128 MiB. If one of these two lowers their number, the workers are not pinned."},
+     .help = "The stream workers' CPUs, one each. They may overlap with `node.cores`. The default "
+             "is 1 to 256 workers. It stays within the cgroup's CPU quota, less the packet "
+             "workers, and without `memory` within one worker per 128 MiB. If one of these two "
+             "lowers their number, the workers are not pinned."},
     {.key = "connections",
      .type = SCHEMA_COUNT,
      AT(config_stream, connections),
@@ -72,11 +72,10 @@ static const struct schema_field stream_fields[] = {
      .most = 1u << 24,
      .initial = CONFIG_STREAM_CONNECTIONS_DEFAULT,
      .restart = true,
-     .help =
-         "The maximum number of open connections per worker, to clients and servers together. "
-         "Clients may use three quarters; further clients wait in the listen queue. "
-         "Requests in progress may number half of it, mirrored ones a sixteenth, and unverified "
-         "HTTP/3 handshakes an eighth or 256, all per worker."},
+     .help = "The most connections per worker, to clients and servers together. Clients may use "
+             "three quarters; further clients wait in the listen queue. Requests in progress may "
+             "number half of it, mirrored ones a sixteenth, and unverified HTTP/3 handshakes an "
+             "eighth or 256, all per worker."},
     {.key = "memory",
      .type = SCHEMA_SIZE,
      AT(config_stream, memory_bytes),
@@ -84,9 +83,9 @@ static const struct schema_field stream_fields[] = {
      .most = CONFIG_STREAM_BYTES_MAX,
      .absent = "a quarter of the machine's or the cgroup's memory, divided by the workers",
      .restart = true,
-     .help = "The most memory per worker for requests and their data in transit. A worker takes "
-             "only what its work needs. Near the limit, transfers slow down and new requests get "
-             "503. The default is not divided below 32 MiB."},
+     .help =
+         "The most memory per worker for requests and their data in transit. Near the limit, "
+         "transfers slow down and new requests get 503. The default is not divided below 32 MiB."},
     {.key = "compression-memory",
      .type = SCHEMA_SIZE,
      AT(config_stream, compression_bytes),
@@ -99,7 +98,7 @@ static const struct schema_field stream_fields[] = {
     {.key = "temp-files",
      .type = SCHEMA_RECORD,
      AT(config_stream, temp_files),
-     .absent = "the defaults of its keys",
+     .absent = "defaults of its keys",
      .record = &schema_temp_files,
      .help = "The place and the total size of buffered bodies."},
     {.key = "drain-timeout",
@@ -150,14 +149,14 @@ static const struct schema_field certificate_fields[] = {
      .type = SCHEMA_NAME,
      AT(config_certificate, name),
      .required = true,
-     .help = "The name by which listeners and metrics refer to the certificate."},
+     .help = "The certificate's name."},
     {.key = "chain",
      .type = SCHEMA_PATH,
      AT(config_certificate, chain),
      .absent = "required without `acme`",
      .most = PATH_MAX_BYTES,
-     .help = "A PEM file with the certificate, followed by its intermediates. It is read at "
-             "startup and on every reload, even if the configuration has not changed."},
+     .help =
+         "A PEM file with the certificate, followed by its intermediates. Every reload reads it."},
     {.key = "key",
      .type = SCHEMA_PATH,
      AT(config_certificate, key),
@@ -176,8 +175,7 @@ const struct schema_record schema_certificate = {
     .name = "certificate",
     .path = "certificates[]",
     RECORD(config_certificate, certificate_fields),
-    .help = "A TLS certificate. It is served for the DNS names that it contains, including "
-            "wildcards such as `*.example.com`."};
+    .help = "A TLS certificate, served for its DNS names and wildcards."};
 
 static const struct schema_field tls_fields[] = {
     {.key = "enabled",
@@ -208,7 +206,7 @@ static const struct schema_field tls_fields[] = {
      .most = 2047,
      .absent = "ECDHE with AES or ChaCha20",
      .help = "The TLS 1.2 ciphers in order of preference, as an OpenSSL cipher list. The default "
-             "has only forward-secret ciphers."},
+             "is forward-secret."},
     {.key = "ciphersuites",
      .type = SCHEMA_TEXT,
      AT(config_listener_tls, ciphersuites),
@@ -235,7 +233,7 @@ static const struct schema_field tls_fields[] = {
      AT(config_listener_tls, client_authorities),
      .most = PATH_MAX_BYTES,
      .absent = "none",
-     .help = "A PEM file with the CA certificates that verify client certificates."},
+     .help = "A PEM file of the CAs that verify clients."},
     {.key = "client-crl-file",
      .type = SCHEMA_PATH,
      AT(config_listener_tls, client_crl_file),
@@ -249,7 +247,7 @@ static const struct schema_field tls_fields[] = {
      .least = 1,
      .most = 100,
      .absent = "100",
-     .help = "The maximum number of intermediate certificates in a client's chain."},
+     .help = "The most intermediate certificates in a client's chain."},
 };
 
 const struct schema_record schema_tls = {.name = "tls",
@@ -266,8 +264,8 @@ static const struct schema_field limits_fields[] = {
      .least = 512,
      .most = 64 * KIBI,
      .initial = "16KiB",
-     .help = "The maximum size of the request line and headers together. A longer URL gets 414, "
-             "and larger headers get 431."},
+     .help = "The limit on the request line and headers together. A longer URL gets 414, and "
+             "larger headers get 431."},
     {.key = "max-body-size",
      .alias = "body",
      .type = SCHEMA_SIZE,
@@ -275,7 +273,7 @@ static const struct schema_field limits_fields[] = {
      .least = 1,
      .most = TEBI,
      .initial = "1GiB",
-     .help = "The maximum size of a request body. A larger one gets 413."},
+     .help = "A larger request body gets 413."},
     {.key = "header-timeout",
      .alias = "head-timeout",
      .type = SCHEMA_DURATION,
@@ -283,8 +281,8 @@ static const struct schema_field limits_fields[] = {
      .least = 10 * MILLISECOND,
      .most = 3600 * SECOND,
      .initial = "10s",
-     .help = "The time from a request's first byte to the end of its headers. A TLS handshake has "
-             "the same time, and so has the start-up of a PostgreSQL session."},
+     .help = "The time from a request's first byte to the end of its headers. It also limits a TLS "
+             "handshake and a PostgreSQL start-up."},
     {.key = "body-timeout",
      .type = SCHEMA_DURATION,
      AT(config_client_limits, body_timeout_ns),
@@ -327,29 +325,27 @@ static const struct schema_field limits_fields[] = {
      .most = 1024,
      .initial = "128",
      .help =
-         "The maximum number of concurrent requests on one HTTP/2 or HTTP/3 connection, besides "
-         "WebSockets."},
+         "The most concurrent requests on one HTTP/2 or HTTP/3 connection, besides WebSockets."},
 };
 
-static const struct schema_record limits_record = {
-    .name = "limits",
-    .path = "listeners[].limits",
-    RECORD(config_client_limits, limits_fields),
-    .help = "Size limits and timeouts, each for one request or connection."};
+static const struct schema_record limits_record = {.name = "limits",
+                                                   .path = "listeners[].limits",
+                                                   RECORD(config_client_limits, limits_fields),
+                                                   .help =
+                                                       "Limits for each request or connection."};
 
 static const struct schema_field listener_fields[] = {
     {.key = "name",
      .type = SCHEMA_NAME,
      AT(config_listener, name),
      .absent = "the `address`",
-     .help = "The name by which routes, commands and metrics refer to the listener."},
+     .help = "The listener's name."},
     {.key = "address",
      .type = SCHEMA_ENDPOINT,
      AT(config_listener, address),
      .required = true,
      .own = true,
-     .help = "The address of the kernel socket. `:80` means all IPv4 and IPv6 addresses of this "
-             "machine."},
+     .help = "`:80` means all IPv4 and IPv6 addresses of this machine."},
     {.key = "mode",
      .type = SCHEMA_TEXT,
      AT(config_listener, mode),
@@ -495,7 +491,7 @@ static const struct schema_field listener_fields[] = {
      .absent = "none",
      .ordered = true,
      .record = &schema_edit,
-     .help = "Headers to set, add or remove in every request, before those of its route."},
+     .help = "Header edits for every request, before those of its route."},
     {.key = "response-headers",
      .type = SCHEMA_RECORD,
      LIST_AT(config_listener, response_edits, response_edit_count),
@@ -503,15 +499,15 @@ static const struct schema_field listener_fields[] = {
      .absent = "none",
      .ordered = true,
      .record = &schema_edit,
-     .help = "Headers to set, add or remove in every response, also in redirects and errors that "
-             "Weir generates, before those of the route."},
+     .help = "Header edits for every response, also in redirects and errors that Weir generates, "
+             "before those of the route."},
     FEATURE_LISTENER_KEYS,
     {.key = "origin-check",
      .type = SCHEMA_WORD,
      AT(config_listener, defaults.written.origin_check),
      .words = schema_words_override,
      .absent = "off",
-     .help = "The check for every request, unless its route has its own `origin-check`."},
+     .help = "The check for every request, unless its route has its own."},
     {.key = "quic-lb",
      .type = SCHEMA_RECORD,
      AT(config_listener, quic_lb),
@@ -525,5 +521,4 @@ const struct schema_record schema_listener = {
     .path = "listeners[]",
     RECORD(config_listener, listener_fields),
     .named_by_address = true,
-    .help = "A listening socket. A reload identifies it by its address and keeps it open, so no "
-            "connection is refused meanwhile."};
+    .help = "A listening socket. A reload identifies it by its address, and keeps it open."};

@@ -11,7 +11,7 @@ static const struct schema_field vip_fields[] = {
      .type = SCHEMA_NAME,
      AT(config_vip, name),
      .required = true,
-     .help = "The name of the service in statistics, commands and logs."},
+     .help = "The service's name."},
     {.key = "address",
      .type = SCHEMA_ADDRESS,
      AT(config_vip, address),
@@ -32,9 +32,8 @@ static const struct schema_field vip_fields[] = {
      AT(config_vip, protocol),
      .required = true,
      .words = schema_words_protocol,
-     .help = "The transport protocol. `icmp` forwards echo requests (ping) to the servers; it "
-             "needs `forward: fullnat` and ignores the servers' ports. Without an `icmp` VIP, Weir "
-             "answers pings itself."},
+     .help = "`icmp` forwards echo requests (ping) to the servers; it needs `forward: fullnat` and "
+             "ignores the servers' ports. Without an `icmp` VIP, Weir answers pings itself."},
     {.key = "pool",
      .type = SCHEMA_REFERENCE,
      .of = "pools",
@@ -46,8 +45,8 @@ static const struct schema_field vip_fields[] = {
      AT(config_vip, scheduling),
      .words = schema_words_scheduling,
      .initial = "per-flow",
-     .help = "`per-flow` sends all packets of a flow to one server. `per-packet` selects a server "
-             "for each UDP datagram, which suits DNS (one-packet scheduling, in IPVS terms)."},
+     .help = "`per-packet` selects a server for each UDP datagram, which suits DNS. IPVS calls "
+             "that one-packet scheduling."},
     {.key = "quic-lb",
      .type = SCHEMA_RECORD,
      LIST_AT(config_vip, quic_lbs, quic_lb_count),
@@ -75,8 +74,7 @@ static const struct schema_field vip_fields[] = {
      .help = "The limits on the packets, bytes and connections that clients send to the VIP."},
 };
 
-const struct schema_record schema_vip = {
-    .name = "vip",
-    .path = "vips[]",
-    RECORD(config_vip, vip_fields),
-    .help = "A virtual IP address with a protocol and a port or port range: one layer 4 service."};
+const struct schema_record schema_vip = {.name = "vip",
+                                         .path = "vips[]",
+                                         RECORD(config_vip, vip_fields),
+                                         .help = "One layer 4 service."};

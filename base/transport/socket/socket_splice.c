@@ -1,5 +1,8 @@
 // Moves bytes to a socket without copying them, from another socket or from a pipe.
 // docs/design/proxy.md#handshakes-and-splicing
+//
+// One pipe serves the whole worker, and whatever the client's socket does not take is read back
+// into memory. A slow client thus holds no pipe, and back-pressure keeps one code path.
 #include <errno.h>
 #include <netinet/tcp.h>
 #include <unistd.h>

@@ -1,5 +1,8 @@
 // Handshakes with clients wait here for their turn. One step of a handshake takes as long as
 // dozens of requests, so a worker runs only a few steps between two rounds of other I/O.
+//
+// Reusing key shares would be cheaper, but weakens forward secrecy. Threads for signatures would
+// take the CPUs of other workers.
 #pragma once
 
 #include <stdbool.h>

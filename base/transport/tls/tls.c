@@ -1,5 +1,14 @@
 // The connection itself. OpenSSL reads and writes encrypted bytes by a BIO of ours: it reads those
 // of the piece that was received last, and writes into buffers that are then sent.
+//
+// Encryption copies each byte, and OpenSSL's interface offers no cheaper way:
+//  - Weir gathers up to 17 records for one system call. OpenSSL has one record buffer, so sending
+//    from it takes a call for each. Taking that buffer through an allocator hook gains little, and
+//    relies on OpenSSL's internals.
+//  - SSL_write() takes one buffer. Without a copy, each frame header would need its own record.
+//
+// SEND_ZC would hold those buffers until they are acknowledged. Each client's send buffer would
+// then count against `stream.memory`.
 #include "base/transport/tls/tls.h"
 
 #include <openssl/err.h>

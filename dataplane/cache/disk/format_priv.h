@@ -4,6 +4,19 @@
 //
 // The journal lists every change of the index, so a restart reads no data. Its last, partial block
 // is stored in the superblocks, so a commit never overwrites the only copy of an entry.
+//
+//  - Records are appended in writes of up to about 1 MiB, and the oldest segment is recycled.
+//    Recycling reads nothing.
+//  - A record carries its position and a CRC-32C with a secret salt, and an object's record holds
+//    its full key. A torn, recycled or imitated record fails its read, so data writes need no
+//    flush.
+//  - A body above 256 KiB is stored in pieces. A fresh hit begins after the first, if a strong
+//    validator lets the server replace a lost one.
+//  - The journal takes 1/64 of the disk, up to 4 GiB.
+//  - A purge is an index entry with the log's position at that time. It covers the records before
+//    that position.
+//  - Until they are committed, removals are also in a mapped file in the runtime directory. They
+//    survive `kill -9` without delaying a response.
 #pragma once
 
 #include <stddef.h>

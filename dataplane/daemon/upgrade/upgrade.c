@@ -1,4 +1,10 @@
 // The old process in a binary upgrade. upgrade.h describes the protocol.
+//
+// An intermediate process reports the successor's exit status, and is then killed. systemd would
+// not notice the crash of another process's child.
+//
+// The predecessor releases the log and the cache's disk on their own threads, because its loop must
+// keep feeding the BGP and VRRP watchdogs.
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>

@@ -1,4 +1,7 @@
 // Recognizes the replies to health checks via a VIP. docs/design/packet-plane.md#checks-via-the-vip
+//
+// A reply enters the kernel where the check left, whichever port received it. Forged replies can
+// exhaust the budget of checks and so freeze verdicts, but cannot mark a server down that way.
 #pragma once
 
 #include "dataplane/packet/context/packet.h"

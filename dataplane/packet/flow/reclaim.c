@@ -1,5 +1,8 @@
 // Frees live flows that the caller can do without. The records of two-way flows are read in order,
 // and a freed record is the next to be used. A hand therefore meets the oldest flows first.
+//
+// In a crowded table, a new one-way flow instead replaces the oldest finished flow of its own
+// bucket.
 #include "dataplane/packet/flow/burst.h"
 #include "dataplane/packet/flow/entry.h"
 

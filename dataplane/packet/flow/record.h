@@ -1,8 +1,26 @@
 // Portable records of flows, for other nodes and for the next process. A record names its VIP,
 // server and local address by their addresses, because slots mean nothing elsewhere. Pure.
 //
-// The encoding is a stored format (docs/internals/flow-sync.md). A reader skips a kind that it does
+// The encoding is a stored format. A reader skips a kind that it does
 // not know, and bytes after the fields that it knows.
+//
+// A record is its kind (1 byte), the length of its body (1 byte), and the body. An endpoint is a
+// length of 4 or 16, the address, and the port. A key is the IP protocol, the client's endpoint and
+// the VIP's endpoint. The bodies are:
+//  - 1, flow: key, mode (0 one-way, 1 NAT, 2 FullNAT), state, milliseconds left, the server's
+//    endpoint. NAT and FullNAT add sequence numbers and the SYN proxy's translation. FullNAT adds
+//    the progress of the PROXY header and the local endpoint.
+//  - 2, query, and 7, moved: a key.
+//  - 3, local address: an endpoint.
+//  - 4 and 5: none. They end the local addresses and the table.
+//  - 6, affinity: key, mode, milliseconds left, the server's endpoint.
+//  - 8 to 11: see dataplane/sync/compare.c.
+//
+// Kinds 1 and 6 end with six bytes that release 0.2.0 does not write. The first has flags: 1, the
+// sender does not carry the flow; 2, it has removed the VIP; 4, it has had no packet of the flow.
+// The second has the server's `forward` and `client-address`. The others are the CRC-32C of its
+// pool's name. Since 0.5.0, kind 1 adds four bytes: the milliseconds from the last packet to the
+// expiry.
 #pragma once
 
 #include "base/bytes/cursor.h"

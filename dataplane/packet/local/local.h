@@ -13,6 +13,10 @@
 // are nobody's: 49280 and 788480 are the least that any number of workers leaves.
 //
 // The main thread makes it; each worker then touches its own part alone.
+//
+// An array from port to flow could replace the reply's table entry, but would take up to 4 MiB per
+// local address. TCP and UDP use separate bitmaps where possible, so that a UDP flood cannot
+// exhaust the ports of a TCP service.
 #pragma once
 
 #include <stdbool.h>

@@ -7,6 +7,10 @@
 // to the same routers. Routes end with their interface, however the process ends. Rules do not:
 // those that a killed process left lead to an empty table, so lookups go on to the next rule, and
 // they are replaced when the same address comes back.
+//
+// The kernel's routes are in a separate table, because a VRF would require SSH and BGP daemons to
+// bind to it. Transit is off by default, or a host that forwards for Docker would route between the
+// client and server networks.
 #include <errno.h>
 #include <linux/fib_rules.h>
 #include <linux/rtnetlink.h>

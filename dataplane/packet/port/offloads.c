@@ -1,5 +1,10 @@
 // What a device offers to do, what of it is used, and why the rest is not: for people. The choice
 // itself is made where a port is configured.
+//
+// DPDK's capability bits do not say how an offload behaves, so Weir computes outer checksums and
+// inserts VLAN tags in software. TX offloads would also turn off vector transmission on i40e, iavf,
+// ixgbe and bnxt. Calling `rte_eth_tx_prepare()` would add a pass for every driver, and could be
+// verified only on the hardware.
 #include <ctype.h>
 #include <stdio.h>
 

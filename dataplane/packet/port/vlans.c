@@ -1,5 +1,8 @@
 // Ports that share a device: which of them has a VLAN, and how the others get what the first one
 // opened.
+//
+// Each VLAN is a port, so the code for addresses, routes and counters knows nothing of tags. The
+// VLAN is not part of the flow key. Stacked tags (802.1ad) are not parsed.
 #include <rte_errno.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,6 +1,9 @@
 // The packet pipeline. stage_fast_path() runs the batched passes. stage_walk() is the general path,
 // which takes the packets that those passes defer, and carries out their verdicts.
 // docs/design/packet-plane.md#batched-passes
+//
+// Traced packets take the general path, because the fast path has no verdicts, and a check there
+// would slow all traffic. A trace misses frames that the main thread sends.
 #include "dataplane/packet/parts/ban/ban.h"
 #include "dataplane/packet/parts/forward/forward.h"
 #include "dataplane/packet/parts/fragment/follow.h"

@@ -10,6 +10,8 @@
 //
 // The main thread makes it; after that it never changes, and all workers read it.
 // docs/design/packet-plane.md#reply-steering
+//
+// DPDK's rte_thash_adjust_tuple() searches instead, and mostly fails when most ports are in use.
 #pragma once
 
 #include <stdbool.h>

@@ -1,6 +1,10 @@
 // What workers know of the configuration: one immutable snapshot, compiled by the main thread,
 // published by one pointer, freed when no worker can still read it. Slots keep their numbers from
 // one snapshot to the next, so flows and counters outlive a change.
+//
+// With `via-vip`, an address that some servers fail gets a variant of its pool, with its own
+// balancer, panic, slow start and failover. Packets follow their VIP's pointer to it, so they need
+// no further lookup.
 #pragma once
 
 #include <netinet/in.h>

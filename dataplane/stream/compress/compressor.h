@@ -3,6 +3,10 @@
 // later iterations, round-robin.
 //
 // One worker owns a compressor and its jobs. The libraries allocate from the heap.
+//
+// No thread pool competes with the pinned workers. Small windows and the absence of the highest
+// levels bound an encoder's memory and the time of a step. Compressing before the cache stores a
+// response would need a fetch per encoding, or decompression for ranges.
 #pragma once
 
 #include "base/config/model/model.h"

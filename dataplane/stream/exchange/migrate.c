@@ -4,6 +4,9 @@
 //
 // A response stays if the newest configuration lacks its route or its set of filters, or if a
 // handler or a filter still needs the old one.
+//
+// Copying what a response needs when it begins would be simpler, but every request would pay for
+// it.
 #include "base/containers/container.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
 #include "dataplane/stream/upstream/attempt_log.h"

@@ -1,6 +1,10 @@
 // Starts a request again under the newest configuration, if its backend can no longer serve it and
 // the new routes lead elsewhere. The request passes all filters of its new route, and is logged and
 // counted once. It keeps its deadline and its time in the queue.
+//
+// It starts from scratch, because the states of its filters point into the old configuration.
+// Guards that have counted it leave receipts. Giving the units back would let another client take
+// them meanwhile.
 #include <stdlib.h>
 
 #include "dataplane/stream/exchange/exchange_priv.h"

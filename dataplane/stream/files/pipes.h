@@ -1,6 +1,9 @@
 // One worker's pipes for the parts of large files. A new pipe for each part is expensive, so a few
 // empty ones wait briefly for the next. All of them count against the budget of descriptors.
 // docs/design/proxy.md#large-files
+//
+// A pipe waits only if the kernel reports it as empty. It is closed when descriptors are short, or
+// within 200 ms of its last use.
 #pragma once
 
 #include "base/transport/transport.h"

@@ -1,5 +1,8 @@
 // Gathers the frames of all streams of a session into a few large buffers, so that they need one
 // system call and few TLS records. Body data is copied once, from the buffer in which it arrived.
+//
+// An urgent response waits behind the data in the socket's buffer. `TCP_NOTSENT_LOWAT` would
+// shorten that wait, but at 128 KiB it doubles the CPU time of a download.
 
 #include "dataplane/stream/http2/http2_priv.h"
 

@@ -1,4 +1,11 @@
 // The life of a QUIC connection. A session is freed only by session_run().
+//
+// Congestion control is BBR, although ngtcp2's has no minimum window, because its CUBIC collapses
+// under random loss.
+//
+// Three workarounds rely on the source of ngtcp2 1.11: the detection of STOP_SENDING, the limit on
+// connection IDs after a NAT rebinding, and the initial congestion window of 32 packets.
+// `tests/stream/http3_test.c` covers them.
 #include <stdlib.h>
 
 #include "base/containers/link.h"

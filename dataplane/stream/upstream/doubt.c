@@ -3,6 +3,9 @@
 // A firewall that has forgotten one connection has probably forgotten the others. So a request that
 // gets no acknowledgement casts doubt on all of the server's connections, on all workers, that have
 // received nothing since it was sent. A wrong doubt costs handshakes.
+//
+// A sidecar acknowledges data for a server that may be gone. So requests without any reply make
+// Weir send an HTTP/2 PING, but only one between two responses, which gRPC servers tolerate.
 #include "base/containers/container.h"
 #include "dataplane/stream/upstream/upstream_priv.h"
 

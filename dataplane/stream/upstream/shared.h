@@ -4,6 +4,9 @@
 // A request that succeeds at a healthy server reads a verdict, and writes only its worker's cells.
 // A worker that sees a failure sums the cells of all workers, and updates the breaker and the
 // ejection under the backend's lock. Both therefore count as they would with one worker.
+//
+// Reporting successes in batches would be simpler, but idle workers would hold theirs back, and a
+// breaker would open too early.
 #pragma once
 
 #include "base/config/model/model.h"

@@ -152,7 +152,7 @@ class Manual(harness.LabTest):
 
     def test_the_metrics_reference_has_every_metric_of_the_source(self):
         with open(os.path.join(pages.ROOT, "docs/reference/metrics.md"), encoding="utf-8") as file:
-            listed = set(re.findall(r"`(weir_\w+?)(?:_info)?`", file.read()))
+            listed = set(re.findall(r"`(weir_\w+?)(?:_info)?[`{]", file.read()))
         declared = set()
         for path in glob.glob(f"{pages.ROOT}/*plane/**/*.[ch]", recursive=True):
             with open(path, encoding="utf-8") as file:

@@ -11,20 +11,19 @@ static const struct schema_field access_fields[] = {
      .type = SCHEMA_NAME,
      AT(config_access_rule, name),
      .required = true,
-     .help = "The name of the rule in statistics, commands and logs."},
+     .help = "The rule's name."},
     {.key = "action",
      .type = SCHEMA_WORD,
      AT(config_access_rule, action),
      .required = true,
      .words = schema_words_access_action,
-     .help = "What happens to matching traffic. A denied packet to a VIP is dropped. A denied "
-             "connection to a listener is reset."},
+     .help = "`deny` drops a packet to a VIP, and resets a connection to a listener."},
     {.key = "protocol",
      .type = SCHEMA_WORD,
      AT(config_access_rule, protocol),
      .words = schema_words_access_protocol,
      .initial = "any",
-     .help = "The protocol to match. `icmp` covers ICMP and ICMPv6."},
+     .help = "`icmp` covers ICMP and ICMPv6."},
     {.key = "from",
      .type = SCHEMA_NETWORK,
      .own = true,
@@ -40,7 +39,7 @@ static const struct schema_field access_fields[] = {
      .condition = true,
      .items_max = RULE_ITEMS_MAX,
      .absent = "any IPv4 or IPv6 address",
-     .help = "Destination networks or addresses, such as that of a VIP or a listener."},
+     .help = "Destination networks or addresses."},
     {.key = "source-ports",
      .type = SCHEMA_PORTS,
      LIST_AT(config_access_rule, source_ports, source_port_count),
@@ -48,7 +47,7 @@ static const struct schema_field access_fields[] = {
      .items_max = RULE_ITEMS_MAX,
      .most = 65535,
      .absent = "any",
-     .help = "Source ports and port ranges. They need `protocol: tcp` or `udp`."},
+     .help = "Source ports, for `protocol: tcp` or `udp`."},
     {.key = "ports",
      .type = SCHEMA_PORTS,
      LIST_AT(config_access_rule, ports, port_count),
@@ -56,18 +55,16 @@ static const struct schema_field access_fields[] = {
      .items_max = RULE_ITEMS_MAX,
      .most = 65535,
      .absent = "any",
-     .help = "Destination ports and port ranges. They need `protocol: tcp` or `udp`."},
+     .help = "Destination ports, for `protocol: tcp` or `udp`."},
 };
 
 const struct schema_record schema_access = {
     .name = "access-rule",
     .path = "access[]",
     RECORD(config_access_rule, access_fields),
-    .help =
-        "A rule of the access control list (ACL). The first matching rule decides. Traffic that "
-        "matches no rule is allowed, so end an allowlist with a rule that denies everything. Rules "
-        "apply to new flows to VIPs and to new TCP connections to `listeners` and to the `log`, "
-        "including those from loopback. When the list changes, established flows and open "
-        "connections are checked again. Rules see the TCP peer, not the "
-        "client that a proxy reports. They do not apply to Unix sockets, ARP, neighbour discovery, "
-        "or other services of the host behind `punt`."};
+    .help = "The first matching rule decides. Other traffic is allowed, so end an allowlist with a "
+            "rule that denies everything. Rules apply to new flows to VIPs and to new TCP "
+            "connections to `listeners` and to the `log`, including those from loopback. When the "
+            "list changes, established flows and open connections are checked again. Rules see the "
+            "TCP peer, not the client that a proxy reports. They do not apply to Unix sockets, "
+            "ARP, neighbour discovery, or other services of the host behind `punt`."};

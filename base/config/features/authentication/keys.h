@@ -8,7 +8,7 @@
      .items_max = CONFIG_AUTHENTICATIONS_MAX,                \
      .absent = "none",                                       \
      .record = &schema_authentication,                       \
-     .help = "Ways to identify clients, which routes refer to."}
+     .help = "Ways to identify clients."}
 
 #define LISTENER_KEY_AUTHENTICATION                                                             \
     {.key = "authentication",                                                                   \
@@ -19,7 +19,7 @@
      .condition = true,                                                                         \
      .items_max = CONFIG_ROUTE_AUTHENTICATIONS_MAX,                                             \
      .absent = "none",                                                                          \
-     .help = "The login for every request, unless its route has its own `authentication`."}
+     .help = "The login for every request, unless its route has its own."}
 
 #define LISTENER_KEY_REQUIRE                \
     {.key = "require",                      \

@@ -63,8 +63,8 @@ static const struct schema_field jwt_fields[] = {
      .help = "The algorithm of the RSA keys and secrets that do not name one, such as `PS256`."},
     {.key = "ca-file",
      FILE_AT(config_auth_jwt, ca_file),
-     .absent = "the system's CA certificates",
-     .help = "A PEM file with the CA certificates that verify the server of `jwks-url`."},
+     .absent = "the system's CAs",
+     .help = "A PEM file of the CAs that verify the server of `jwks-url`."},
     {.key = "refresh",
      DURATION_AT(config_auth_jwt, refresh_ns, SECOND, DAY),
      .initial = "5m",
@@ -172,7 +172,7 @@ static const struct schema_field forward_fields[] = {
      .items_max = CONFIG_EDITS_MAX,
      .absent = "none",
      .ordered = true,
-     .help = "Headers to set, add or remove in the request to that server."},
+     .help = "Header edits for the request to that server."},
     {.key = "copy-headers",
      TEXTS_AT(config_auth_forward, copied_headers, copied_header_count, CONFIG_COPIED_HEADERS_MAX),
      .absent = "the identity headers of Authelia, oauth2-proxy and authentik",
@@ -207,7 +207,7 @@ static const struct schema_field authentication_fields[] = {
      .type = SCHEMA_NAME,
      AT(config_authentication, name),
      .required = true,
-     .help = "The name by which routes refer to the entry."},
+     .help = "The entry's name."},
     METHOD("basic", basic, "Checks a user name and a password."),
     METHOD("jwt", jwt, "Checks a JSON Web Token."),
     METHOD("api-key", api_key, "Checks an API key."),
@@ -272,7 +272,7 @@ static const struct schema_field require_fields[] = {
      .condition = true,
      .items_max = 16,
      .absent = "any",
-     .help = "Claims, all of which must be present."},
+     .help = "Claims, all required."},
 };
 
 const struct schema_record schema_require = {

@@ -14,8 +14,8 @@ static const struct schema_field bgp_fields[] = {
      .most = 15,
      .initial = "weir-bgp",
      .restart = true,
-     .help = "The TUN interface that Weir creates for these routes. It carries no traffic. The "
-             "kernel removes it, and the routes, when the data plane exits."},
+     .help = "The TUN interface that Weir creates for these routes. It carries no traffic, and "
+             "ends with the data plane."},
     {.key = "listeners",
      .type = SCHEMA_REFERENCE,
      LIST_AT(config_bgp, listeners, listener_count),
@@ -36,14 +36,13 @@ static const struct schema_field bgp_fields[] = {
     {.key = "hang-timeout",
      DURATION_AT(config_bgp, hang_timeout_ns, SECOND, 3600 * SECOND),
      .initial = "5s",
-     .help = "How long the main thread or a worker may make no progress before all "
-             "addresses are withdrawn."},
+     .help = "How long a thread may stall before all addresses are withdrawn."},
 };
 
 const struct schema_record schema_bgp = {
     .name = "bgp",
     .path = "bgp",
     RECORD(config_bgp, bgp_fields),
-    .help = "Announces the address of each VIP through BIRD while it has a healthy server and the "
-            "node is not drained. `bgp: {}` selects the defaults. Adding or removing the section "
-            "needs a restart."};
+    .help =
+        "Announces the address of each VIP through BIRD while it has a healthy server and the node "
+        "is not drained. `bgp: {}` selects the defaults. Adding or removing it needs a restart."};

@@ -16,11 +16,11 @@ static const struct schema_field buffering_fields[] = {
              "`auto` is `on` for FastCGI and uWSGI, and `off` for HTTP."},
 };
 
-const struct schema_record schema_buffering = {
-    .name = "buffering",
-    .path = "routes[].buffering",
-    RECORD(config_buffering, buffering_fields),
-    .help = "Keeps bodies in memory and temporary files, so that slow clients hold no server."};
+const struct schema_record schema_buffering = {.name = "buffering",
+                                               .path = "routes[].buffering",
+                                               RECORD(config_buffering, buffering_fields),
+                                               .help =
+                                                   "Keeps bodies in memory and temporary files."};
 
 static const struct schema_field bandwidth_fields[] = {
     {.key = "rate",
@@ -50,8 +50,7 @@ static const struct schema_field temp_files_fields[] = {
              "that do not fit are streamed."},
 };
 
-const struct schema_record schema_temp_files = {
-    .name = "temp-files",
-    .path = "stream.temp-files",
-    RECORD(config_temp_files, temp_files_fields),
-    .help = "The temporary files of buffered request and response bodies."};
+const struct schema_record schema_temp_files = {.name = "temp-files",
+                                                .path = "stream.temp-files",
+                                                RECORD(config_temp_files, temp_files_fields),
+                                                .help = "The temporary files of buffered bodies."};

@@ -21,7 +21,7 @@ static const struct schema_field disk_fields[] = {
      SIZE_AT(config_cache_disk, size_bytes, 16 * MEBI, 256 * TEBI),
      .absent = "1GiB for a new file; an existing file keeps its size",
      .restart = true,
-     .help = "The size of the file. A block device is always used in full."},
+     .help = "The file's size. A block device is used in full."},
 };
 
 static const struct schema_record disk_record = {
@@ -42,8 +42,7 @@ static const struct schema_field cache_fields[] = {
      WORD_AT(config_cache, eviction, words_eviction),
      .initial = "s3-fifo",
      .restart = true,
-     .help = "The policy that selects the objects to evict when the memory is full. `weirctl cache "
-             "simulate` compares the policies on an access log."},
+     .help = "The eviction policy. `weirctl cache simulate` compares them on an access log."},
     {.key = "disk",
      RECORD_AT(config_cache, disk, &disk_record),
      .absent = "memory only",
@@ -52,8 +51,8 @@ static const struct schema_field cache_fields[] = {
     {.key = "max-revalidations",
      COUNT_AT(config_cache, max_revalidations, 1, 100000),
      .initial = "64",
-     .help = "The background fetches that may be in flight on the node. At the limit, an object "
-             "that may be served stale is served without starting another fetch."},
+     .help = "The most background fetches on the node. At the limit, a stale object is served "
+             "without one."},
     {.key = "catch-up-timeout",
      DURATION_AT(config_cache, catch_up_timeout_ns, SECOND, 86400 * SECOND),
      .initial = "5m",
@@ -285,8 +284,8 @@ static const struct schema_field route_fields[] = {
     {.key = "jitter",
      COUNT_AT(config_route_cache, jitter_percent, 0, 100),
      .initial = "10",
-     .help = "Configured lifetimes are shortened at random by up to this percentage, so that "
-             "objects that were stored together do not expire together."},
+     .help = "Shortens configured lifetimes at random by up to this percentage, so that objects do "
+             "not expire together."},
     {.key = "early-refresh",
      SWITCH_AT(config_route_cache, early_refresh),
      .initial = "on",
@@ -296,12 +295,12 @@ static const struct schema_field route_fields[] = {
      DURATION_AT(config_route_cache, stale_while_revalidate_ns, 0, LIFETIME_MAX),
      .initial = "0s",
      .help = "How long an expired response is served while it is revalidated in the background. "
-             "The response's own directive of this name takes precedence."},
+             "The response's own directive takes precedence."},
     {.key = "stale-if-error",
      DURATION_AT(config_route_cache, stale_if_error_ns, 0, LIFETIME_MAX),
      .initial = "10m",
      .help = "How long an expired response is served if the backend does not respond, or responds "
-             "with 502, 503 or 504. The response's own directive of this name takes precedence."},
+             "with 502, 503 or 504. The response's own directive takes precedence."},
     {.key = "stale-timeout",
      DURATION_AT(config_route_cache, stale_timeout_ns, MILLISECOND, 3600 * SECOND),
      .absent = "until the request fails",

@@ -18,11 +18,10 @@ static const struct schema_field param_fields[] = {
              "empty, it is not sent."},
 };
 
-static const struct schema_record param_record = {
-    .name = "cgi-param",
-    .path = "routes[].cgi.params[]",
-    RECORD(config_cgi_param, param_fields),
-    .help = "A CGI variable that is added, replaced or removed."};
+static const struct schema_record param_record = {.name = "cgi-param",
+                                                  .path = "routes[].cgi.params[]",
+                                                  RECORD(config_cgi_param, param_fields),
+                                                  .help = "A CGI variable."};
 
 static const struct schema_field cgi_fields[] = {
     {.key = "root",
@@ -69,8 +68,7 @@ static const struct schema_field cgi_fields[] = {
      .help = "CGI variables to add, replace or remove."},
 };
 
-const struct schema_record schema_cgi = {
-    .name = "cgi",
-    .path = "routes[].cgi",
-    RECORD(config_cgi, cgi_fields),
-    .help = "The script and the CGI variables that a FastCGI or uWSGI server gets."};
+const struct schema_record schema_cgi = {.name = "cgi",
+                                         .path = "routes[].cgi",
+                                         RECORD(config_cgi, cgi_fields),
+                                         .help = "The script and its variables."};

@@ -35,21 +35,19 @@ static const struct schema_field compression_fields[] = {
     {.key = "zstd-level",
      COUNT_AT(config_compression, levels[CONFIG_CODING_ZSTD], 1, 9),
      .initial = "2",
-     .help = "The compression level of zstd."},
+     .help = "The level of zstd."},
     {.key = "brotli-level",
      COUNT_AT(config_compression, levels[CONFIG_CODING_BROTLI], 1, 6),
      .initial = "2",
-     .help = "The compression level of brotli."},
+     .help = "The level of brotli."},
     {.key = "gzip-level",
      COUNT_AT(config_compression, levels[CONFIG_CODING_GZIP], 1, 9),
      .initial = "1",
-     .help =
-         "The compression level of gzip. Levels 1 and 2 are several times as fast as the others."},
+     .help = "The level of gzip. 1 and 2 are several times faster."},
 };
 
-const struct schema_record schema_compression = {
-    .name = "compression",
-    .path = "listeners[].compression",
-    RECORD(config_compression, compression_fields),
-    .scalar = true,
-    .help = "Compression of responses. A route has the same keys."};
+const struct schema_record schema_compression = {.name = "compression",
+                                                 .path = "listeners[].compression",
+                                                 RECORD(config_compression, compression_fields),
+                                                 .scalar = true,
+                                                 .help = "Compression of responses."};

@@ -21,7 +21,7 @@ static const struct schema_field esi_fields[] = {
     {.key = "max-includes",
      COUNT_AT(config_esi, max_includes, 1, 4096),
      .initial = "256",
-     .help = "The maximum number of includes in a page and its fragments. The rest are left out."},
+     .help = "The most includes in a page and its fragments. The rest are left out."},
     {.key = "max-size",
      SIZE_AT(config_esi, max_bytes, 1, 1024 * MEBI),
      .initial = "16MiB",

@@ -31,8 +31,8 @@ static const struct schema_field error_page_fields[] = {
      AT(config_error_page, file),
      .absent = "none",
      .most = PATH_MAX_BYTES,
-     .help = "A file of at most 4 MiB with the response body. It is read at startup and on every "
-             "reload. A page needs `file` or `reroute`."},
+     .help = "A file of at most 4 MiB with the response body. Every reload reads it. A page needs "
+             "`file` or `reroute`."},
     {.key = "status",
      .type = SCHEMA_STATUSES,
      LIST_AT(config_error_page, statuses, status_count),
@@ -40,7 +40,7 @@ static const struct schema_field error_page_fields[] = {
      .items_max = CONFIG_STATUSES_MAX,
      .least = 400,
      .most = 599,
-     .help = "The status codes, or ranges of them, that get this page."},
+     .help = "The statuses that get this page."},
     {.key = "content-type",
      .type = SCHEMA_TEXT,
      AT(config_error_page, content_type),

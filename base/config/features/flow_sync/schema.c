@@ -20,9 +20,8 @@ static const struct schema_field flow_sync_fields[] = {
     {.key = "secret-file",
      PATH_AT(config_flow_sync, secret_file),
      .required = true,
-     .help =
-         "A file whose first line is a secret of 16 to 1024 characters that all nodes share. It "
-         "is read again at each reload."},
+     .help = "A file whose first line is a secret of 16 to 1024 characters that all nodes share. "
+             "Every reload reads it."},
     {.key = "min-age",
      DURATION_AT(config_flow_sync, min_age_ns, 100 * MILLISECOND, 60 * SECOND),
      .initial = "750ms",
@@ -35,4 +34,4 @@ const struct schema_record schema_flow_sync = {
     .path = "flow-sync",
     RECORD(config_flow_sync, flow_sync_fields),
     .help = "Copies the packet plane's flows to other nodes, so that connections survive a "
-            "failover. Adding or removing the section needs an upgrade or a restart."};
+            "failover. Adding or removing it needs an upgrade or a restart."};

@@ -29,7 +29,7 @@ static const struct schema_record header_record = {
     .name = "check-header",
     .path = "pools[].health.request-headers[], backends[].health.request-headers[]",
     RECORD(config_health_header, header_fields),
-    .help = "A header of the health check request. It replaces a default header of the same name."};
+    .help = "A header of the check, which replaces a default one."};
 
 static const struct schema_field health_fields[] = {
     {.key = "check",
@@ -38,11 +38,11 @@ static const struct schema_field health_fields[] = {
      .required = true,
      .absent = "none",
      .words = words_check,
-     .help = "Type of check. `tcp`: the server accepts a connection. `udp`: it does not reject a "
-             "datagram. Both can add `send` and `expect`. `tls`: it completes a TLS handshake. "
-             "`http`, `https`: its response matches `status`, `header` and `body`. `grpc`, "
-             "`grpcs`: its gRPC health service reports SERVING, without or with TLS. `script`: a "
-             "program exits with status 0. " CHECK_HELP_POSTGRES "`none` disables checks."},
+     .help = "`tcp`: the server accepts a connection. `udp`: it does not reject a datagram. Both "
+             "can add `send` and `expect`. `tls`: it completes a TLS handshake. `http`, `https`: "
+             "its response matches `status`, `header` and `body`. `grpc`, `grpcs`: its gRPC health "
+             "service reports SERVING, without or with TLS. `script`: a program exits with status "
+             "0. " CHECK_HELP_POSTGRES "`none` disables checks."},
     {.key = "port",
      .type = SCHEMA_COUNT,
      AT(config_health, port),
@@ -92,7 +92,7 @@ static const struct schema_field health_fields[] = {
      .least = 100,
      .most = STATUS_MAX,
      .absent = "200-299",
-     .help = "HTTP status codes, or ranges of them, that pass the check."},
+     .help = "The statuses that pass the check."},
     {.key = "header",
      .type = SCHEMA_TEXT,
      AT(config_health, header),
@@ -107,7 +107,7 @@ static const struct schema_field health_fields[] = {
      .secret = SCHEMA_SECRET,
      .most = TEXT_MAX,
      .absent = "any",
-     .help = "Text that must appear in the first 64 KiB of the HTTP response body."},
+     .help = "Text that must be in the body's first 64 KiB."},
     {.key = "body-md5",
      .type = SCHEMA_TEXT,
      AT(config_health, body_md5),
@@ -214,19 +214,19 @@ static const struct schema_field health_fields[] = {
      .least = 1,
      .most = 100,
      .initial = "2",
-     .help = "Consecutive passed checks after which a server that is down is marked up."},
+     .help = "Consecutive passed checks that mark a server up."},
     {.key = "fall",
      .type = SCHEMA_COUNT,
      AT(config_health, fall),
      .least = 1,
      .most = 100,
      .initial = "3",
-     .help = "Consecutive failed checks after which a server is marked down."},
+     .help = "Consecutive failed checks that mark a server down."},
 };
 
 const struct schema_record schema_health = {
     .name = "health",
     .path = "pools[].health, backends[].health",
     RECORD(config_health, health_fields),
-    .help = "Active health checks. A server that fails them gets no new flows or requests. They "
-            "run in `weir-controlplane`; without it no server is checked (docs/topics/health.md)."};
+    .help = "A server that fails its checks gets no new flows or requests. Only "
+            "`weir-controlplane` runs them (docs/topics/health.md)."};

@@ -72,8 +72,7 @@ static const struct schema_field user_fields[] = {
     {.key = "produce-rate",
      SIZE_AT(config_log_user, produce_rate_bytes, KIBI, TEBI),
      .absent = "no quota",
-     .help =
-         "The bytes of records per second that all connections of the user to a node may produce."},
+     .help = "The bytes of records per second that the user may produce on a node."},
     {.key = "fetch-rate",
      SIZE_AT(config_log_user, fetch_rate_bytes, KIBI, TEBI),
      .absent = "no quota",

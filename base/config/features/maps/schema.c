@@ -66,8 +66,7 @@ static const struct schema_field map_fields[] = {
     {.key = "ignore-case",
      SWITCH_AT(config_map, ignore_case),
      .absent = "off",
-     .help = "Compares `equals` without regard to the case of ASCII letters. In a `regex`, write"
-             " `(?i)`."},
+     .help = "Ignores the case of ASCII letters in `equals`. In a `regex`, write `(?i)`."},
     {.key = "entries",
      RECORDS_AT(config_map, entries, entry_count, &entry_record),
      .items_max = CONFIG_MAP_ENTRIES_MAX,
@@ -104,7 +103,7 @@ static const struct schema_field when_fields[] = {
      .secret = SCHEMA_SECRET,
      .most = VALUE_MAX,
      .absent = "none",
-     .help = "A regular expression that must be found in the text."},
+     .help = "A regular expression to find in the text."},
     {.key = "networks",
      .type = SCHEMA_NETWORK,
      LIST_AT(config_when, networks, network_count),

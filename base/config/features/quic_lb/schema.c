@@ -7,25 +7,24 @@ static const struct schema_field quic_lb_fields[] = {
     {.key = "config-id",
      COUNT_AT(config_quic_lb, config_id, 0, QUIC_LB_CONFIGS - 1),
      .initial = "0",
-     .help = "The number by which a connection ID names this configuration. Use a new one when "
-             "the key or a length changes."},
+     .help = "This format's number in a connection ID. Change it with the key or a length."},
     {.key = "server-id-length",
      COUNT_AT(config_quic_lb, server_id_bytes, 1, QUIC_LB_SERVER_ID_MAX),
      .initial = "4",
-     .help = "The length of the server ID in bytes."},
+     .help = "The bytes of the server ID."},
     {.key = "nonce-length",
      COUNT_AT(config_quic_lb, nonce_bytes, QUIC_LB_NONCE_MIN, QUIC_LB_FIELDS_MAX - 1),
      .initial = "12",
-     .help = "The length of the nonce in bytes. The two lengths may add up to 19 for a VIP, and to "
-             "17 for a listener. Decryption is fastest if they add up to 16."},
+     .help = "The bytes of the nonce. Both lengths may total 19 for a VIP, and 17 for a listener. "
+             "16 is fastest."},
     {.key = "key",
      .type = SCHEMA_TEXT,
      AT(config_quic_lb, key),
      .secret = SCHEMA_SECRET,
      .most = 255,
      .absent = "connection IDs are not encrypted",
-     .help = "The AES-128 key as 32 hexadecimal digits (`openssl rand -hex 16`). Without a key, "
-             "anyone can read the server ID, and can direct connections at one server."},
+     .help = "The AES-128 key as 32 hexadecimal digits (`openssl rand -hex 16`). Without it, "
+             "anyone can read the server ID and choose a server."},
     {.key = "server-id",
      .type = SCHEMA_TEXT,
      AT(config_quic_lb, server_id),

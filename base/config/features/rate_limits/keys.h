@@ -8,7 +8,7 @@
      .items_max = CONFIG_RATE_LIMITS_MAX,            \
      .absent = "none",                               \
      .record = &schema_rate_limit,                   \
-     .help = "Limits on requests and connections, which listeners and routes refer to."}
+     .help = "Limits on requests and connections."}
 
 #define ROOT_KEY_RATE_LIMIT_STORE             \
     {.key = "rate-limit-store",               \

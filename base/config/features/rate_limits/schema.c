@@ -49,7 +49,7 @@ static const struct schema_field limit_fields[] = {
      .type = SCHEMA_NAME,
      AT(config_rate_limit, name),
      .required = true,
-     .help = "The limit's name in listeners, routes, response headers, logs and metrics."},
+     .help = "The limit's name, which clients see in response headers."},
     {.key = "key",
      .type = SCHEMA_TEXT,
      LIST_AT(config_rate_limit, key, key_count),
@@ -62,14 +62,14 @@ static const struct schema_field limit_fields[] = {
     {.key = "unit",
      WORD_AT(config_rate_limit, unit, words_unit),
      .initial = "auto",
-     .help = "What the limit counts. `auto`: requests on HTTP listeners and routes, and "
-             "connections elsewhere. `packets` and `bytes` are for VIPs and pools."},
+     .help = "`auto`: requests on HTTP listeners and routes, and connections elsewhere. `packets` "
+             "and `bytes` are for VIPs and pools."},
     {.key = "algorithm",
      WORD_AT(config_rate_limit, algorithm, schema_words_limit_algorithm),
      .initial = "token-bucket",
-     .help = "How requests are counted. `leaky-bucket` delays requests instead of refusing them. "
-             "`concurrent` limits the requests or connections in progress. `sliding-counter` also "
-             "counts the requests that it refuses."},
+     .help = "`leaky-bucket` delays requests instead of refusing them. `concurrent` limits the "
+             "requests or connections in progress. `sliding-counter` also counts the requests that "
+             "it refuses."},
     {.key = "rate",
      .type = SCHEMA_REQUEST_RATE,
      AT(config_rate_limit, quota.rate),
@@ -141,8 +141,8 @@ static const struct schema_field limit_fields[] = {
     {.key = "max-keys",
      COUNT_AT(config_rate_limit, max_keys, 64, 100000000),
      .initial = "100000",
-     .help = "The number of keys that the limit has memory for per node, at 32 bytes each. "
-             "Further keys replace those that have used the least."},
+     .help = "The most keys per node, at 32 bytes each. Further keys replace those that have used "
+             "the least."},
     {.key = "scope",
      WORD_AT(config_rate_limit, scope, words_scope),
      .initial = "auto",
@@ -162,8 +162,8 @@ static const struct schema_field store_fields[] = {
      .type = SCHEMA_ENDPOINT,
      AT(config_limit_store, address),
      .required = true,
-     .help = "The address of the server. A host name is resolved again when its TTL expires, and "
-             "its addresses are tried in turn."},
+     .help = "A host name is resolved again when its TTL expires, and its addresses are tried in "
+             "turn."},
     {.key = "user",
      .type = SCHEMA_TEXT,
      AT(config_limit_store, user),
@@ -174,15 +174,15 @@ static const struct schema_field store_fields[] = {
     {.key = "password-file",
      PATH_AT(config_limit_store, password_file),
      .absent = "no authentication",
-     .help = "A file whose first line is the password. It is read again at each reload."},
+     .help = "A file whose first line is the password. Every reload reads it."},
     {.key = "tls",
      SWITCH_AT(config_limit_store, tls),
      .initial = "off",
      .help = "Use TLS to the server and verify its certificate."},
     {.key = "ca-file",
      PATH_AT(config_limit_store, ca_file),
-     .absent = "the system's CA certificates",
-     .help = "A PEM file with the CA certificates that verify the server's certificate."},
+     .absent = "the system's CAs",
+     .help = "A PEM file of the CAs that verify the server."},
     {.key = "certificate-file",
      PATH_AT(config_limit_store, certificate_file),
      .absent = "no client certificate",

@@ -21,8 +21,8 @@ static const struct schema_field tracing_fields[] = {
     {.key = "sample-one-in",
      COUNT_AT(config_tracing, sample_one_in, 0, 1000000000),
      .initial = "100",
-     .help = "The sampling rate: one in this many requests is traced, chosen at random. 100 is "
-             "1 %, 1 is every request, and 0 is none. Errors and slow requests are always traced."},
+     .help = "One in this many requests is traced at random. 0: none. Errors and slow requests are "
+             "always traced."},
     {.key = "slow-threshold",
      DURATION_AT(config_tracing, slow_ns, MILLISECOND, DAY),
      .initial = "1s",
@@ -31,18 +31,18 @@ static const struct schema_field tracing_fields[] = {
     {.key = "max-client-sampled",
      COUNT_AT(config_tracing, max_client_sampled, 0, 1000000),
      .initial = "100",
-     .help = "The number of requests per second that the node traces because the `traceparent` of "
-             "an untrusted client has the sampled flag. Further ones are sampled by rate. The flag "
-             "of `trusted-proxies` is always followed."},
+     .help = "The most requests per second that the node traces because the `traceparent` of an "
+             "untrusted client has the sampled flag. Further ones are sampled by rate. The flag of "
+             "`trusted-proxies` is always followed."},
     {.key = "headers-file",
      PATH_AT(config_tracing, headers_file),
      .absent = "none",
      .help = "A file of headers for the collector, one on each line, such as `Authorization: "
-             "Bearer TOKEN`. It is read again at each reload."},
+             "Bearer TOKEN`. Every reload reads it."},
     {.key = "ca-file",
      PATH_AT(config_tracing, ca_file),
      .absent = "the system's CAs",
-     .help = "A PEM file of the CAs that may sign the certificate of an `https` collector."},
+     .help = "A PEM file of the CAs that verify the collector."},
     {.key = "timeout",
      DURATION_AT(config_tracing, timeout_ns, 10 * MILLISECOND, 60 * SECOND),
      .initial = "10s",

@@ -57,8 +57,7 @@ static const struct schema_field vrrp_fields[] = {
     {.key = "router-id",
      COUNT_AT(config_vrrp, router_id, 1, 255),
      .required = true,
-     .help = "The virtual router ID (VRID). It must be the same on both nodes, and no other VRRP "
-             "group on the network may use it."},
+     .help = "The virtual router ID (VRID) of both nodes, unique on the network."},
     {.key = "addresses",
      .type = SCHEMA_ADDRESS,
      LIST_AT(config_vrrp, addresses, address_count),
@@ -71,13 +70,12 @@ static const struct schema_field vrrp_fields[] = {
     {.key = "interval",
      DURATION_AT(config_vrrp, interval_ns, 50 * MILLISECOND, 10 * SECOND),
      .initial = "300ms",
-     .help = "The time between advertisements, in multiples of 10 ms. The standby node takes over "
-             "after three intervals without one."},
+     .help = "The time between advertisements, in multiples of 10 ms. The standby takes over after "
+             "three missing ones."},
     {.key = "hang-timeout",
      DURATION_AT(config_vrrp, hang_timeout_ns, SECOND, 3600 * SECOND),
      .initial = "5s",
-     .help = "How long the main thread or a worker may make no progress before the node gives up "
-             "the active role."},
+     .help = "How long a thread may stall before the node gives up the active role."},
     {.key = "peers",
      .type = SCHEMA_ADDRESS,
      LIST_AT(config_vrrp, peers, peer_count),
@@ -119,5 +117,4 @@ const struct schema_record schema_vrrp = {
     RECORD(config_vrrp, vrrp_fields),
     .help = "Makes this node one of an active/standby pair. The data plane runs keepalived for the "
             "election. Only the active node answers ARP and neighbour discovery for the VIPs, the "
-            "`local-addresses` and the floating addresses. Adding or removing the section needs a "
-            "restart."};
+            "`local-addresses` and the floating addresses. Adding or removing it needs a restart."};

@@ -15,7 +15,7 @@
      AT(config_listener, defaults.waf), \
      .absent = "off",                   \
      .record = &schema_route_waf,       \
-     .help = "The firewall for every request, unless its route has its own `waf`."}
+     .help = "The firewall for every request, unless its route has its own."}
 
 #define ROUTE_KEY_WAF                                                                           \
     {.key = "waf",                                                                              \

@@ -8,7 +8,7 @@
      .items_max = CONFIG_WAITING_ROOMS_MAX,              \
      .absent = "none",                                   \
      .record = &schema_waiting_room,                     \
-     .help = "Queues that admit visitors at a fixed rate, which routes refer to."}
+     .help = "Queues that admit visitors at a fixed rate."}
 
 #define LISTENER_KEY_WAITING_ROOM                        \
     {.key = "waiting-room",                              \
@@ -17,7 +17,7 @@
      .of = "waiting-rooms",                              \
      .may_be_off = true,                                 \
      .absent = "none",                                   \
-     .help = "The waiting room for every request, unless its route has its own `waiting-room`."}
+     .help = "The waiting room for every request, unless its route has its own."}
 
 #define ROUTE_KEY_WAITING_ROOM                    \
     {.key = "waiting-room",                       \

@@ -6,7 +6,7 @@ static const struct schema_field room_fields[] = {
      .type = SCHEMA_NAME,
      AT(config_waiting_room, name),
      .required = true,
-     .help = "The room's name in routes and metrics. Its cookie is `weir-room-NAME`."},
+     .help = "The room's name. Its cookie is `weir-room-NAME`."},
     {.key = "rate",
      .type = SCHEMA_REQUEST_RATE,
      AT(config_waiting_room, rate),

@@ -1,4 +1,12 @@
 // Applies the access rules on a worker, and ends the flows that changed rules deny.
+//
+// Checking every packet would slow the fast path. Workers check new flows, and scan their tables
+// when the rules change, so that an attacker's flows end too.
+//
+// Only a flow's owner knows whether it is new. Other workers check SYNs before a hand-off, and all
+// packets while the owner's mailbox is more than half full. A denied flood thus cannot fill the
+// mailbox. Punted traffic is exempt, because stateless rules would block the replies to the host's
+// own connections.
 #pragma once
 
 #include "dataplane/packet/context/context.h"

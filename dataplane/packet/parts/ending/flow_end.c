@@ -1,3 +1,5 @@
+// A flow entry has no sequence numbers for a RST, so Weir provokes an ACK with an unacceptable
+// segment. If a firewall discards it, the reset waits until the client sends.
 #include "dataplane/packet/parts/ending/flow_end.h"
 
 #include "dataplane/packet/parts/forward/forward.h"

@@ -1,6 +1,13 @@
 // Finished flows: closed or reset connections, and UDP exchanges that the server has answered. They
 // stay in the table for late packets, but are no load on their server, and give way when the table
-// needs the room. One worker owns this state. docs/design/packet-plane.md#finished-flows
+// needs the room. One worker owns this state.
+//
+// With DSR, only its age tells a closed connection from a half-closed one that waits for its
+// response. A list in the order of age would cost each flow more cache lines. A worker instead
+// notes at 64 points how many flows had finished by then, which gives the age of the oldest
+// quarter. A clock hand frees the flows that have been silent for that long. If it finds too few,
+// the age falls by an eighth. If a new flow would get no entry, flows of half that age go, and then
+// any finished flow.
 #pragma once
 
 #include "dataplane/packet/context/counters.h"

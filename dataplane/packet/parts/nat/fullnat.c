@@ -2,6 +2,10 @@
 // which the member answers, wherever it is. Ports are each worker's own, so that a reply tells
 // which worker owns its flow (docs/design/packet-plane.md#fullnat-ports): by its hash,
 // where devices spread packets so, and else by the port.
+//
+// All clients share a source address, so a server could mix the fragments of two clients. Weir
+// therefore assigns a new IP identification to fragments and to IPv4 datagrams without DF (RFC
+// 6864). Replies keep theirs, because a shared counter would make it predictable.
 #include "dataplane/packet/parts/nat/fullnat.h"
 
 #include "dataplane/packet/parts/lifetime/lifetime.h"

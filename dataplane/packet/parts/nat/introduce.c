@@ -20,6 +20,9 @@
 // An acknowledgement alone shows nothing: a kernel sends it without a connection, too, to a client
 // whose segment is out of its window.
 // docs/design/packet-plane.md#client-addresses
+//
+// A full-sized segment is split to make space for TOA. DPVS lowers the MSS instead, which affects
+// every segment of every connection.
 #include "base/wire/proxy_header.h"
 #include "dataplane/packet/context/output.h"
 #include "dataplane/packet/parts/nat/nat.h"

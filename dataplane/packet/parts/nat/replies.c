@@ -9,6 +9,9 @@
 // now. Until it has answered that one's SYN, all else that it says is for who was there before: it
 // stays here, and the member is told that nobody knows that connection, as a host does (RFC 9293
 // section 3.10.7.1). docs/design/packet-plane.md#validating-nat-replies
+//
+// Reusing ports later would not help, because a half-open connection can last for days. For UDP,
+// port rotation is the only protection.
 #include "dataplane/packet/context/output.h"
 #include "dataplane/packet/parts/nat/splice.h"
 

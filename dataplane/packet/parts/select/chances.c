@@ -3,6 +3,15 @@
 // members changed, or before this appliance began. It carries a list of those, in the ring's order,
 // which follows from the configuration alone; a member that does not know the connection sends the
 // packet on. Such flows are not remembered here, since only their members know whose they are.
+//
+//  - With half of the servers drained, a list of N misses one flow in 2^N. With a third of the
+//    servers new, it misses one in 3^N.
+//  - N is also the amplification factor of an ACK flood on the server network.
+//  - A server in TIME-WAIT passes the packet on, because the client may have reused its port with
+//    another server. The list ends with the flow's own server, which therefore still answers a
+//    repeated FIN.
+//  - Fragments and ICMP errors get no second chance, and a dead hop loses packets for two seconds.
+//  - The list ignores a slow start, so it finds the connections that survived a drain.
 #include "dataplane/packet/parts/select/select.h"
 #include "dataplane/packet/tables/servers.h"
 

@@ -1,6 +1,10 @@
 // Keeps a client's affinity alive while it has a confirmed flow. Established packets do nothing for
 // this: each worker scans its flow table in the background and renews the entries.
 // docs/design/packet-plane.md#affinity-and-slow-start
+//
+// A reference count would need the client's address wherever a flow is evicted, and one missed
+// decrement would pin an entry forever. A SYN creates a provisional entry, because waiting for the
+// handshake would spread a browser's parallel connections over several servers.
 #pragma once
 
 #include "dataplane/packet/tables/tables.h"

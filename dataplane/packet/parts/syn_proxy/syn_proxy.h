@@ -8,6 +8,9 @@
 //
 // Cookies are sent and checked by the worker that owns the flow. Only that worker knows whether a
 // SYN belongs to an existing flow. docs/design/packet-plane.md#syn-proxy
+//
+// If the server offers less than the client was promised, Weir rescales windows, removes options
+// and splits segments. It does not rely on ICMP errors, which are often filtered.
 #pragma once
 
 #include <stdint.h>

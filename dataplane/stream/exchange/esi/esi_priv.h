@@ -7,6 +7,9 @@
 // Handlers only store bytes and schedule the page's task. That task alone parses, starts fragments
 // and sends, so no handler is entered from within another one.
 // docs/design/proxy.md#esi
+//
+// Varnish stores parsed templates and joins gzip blocks. That is cheaper for large pages, but ties
+// ESI to the store and to one encoding.
 #pragma once
 
 #include "base/transport/task.h"

@@ -1,6 +1,11 @@
 // OpenTelemetry tracing: propagates W3C Trace Context, and decides which requests are exported.
 // Every request gets IDs and a log of its attempts. Spans are built only when a request ends, and
 // only if it is sampled, failed or slow.
+//
+// The OpenTelemetry SDKs allocate per span, and sample at the start, so Weir encodes spans itself.
+// A thread exports them, because a worker's buffers and connections are scarce exactly when errors
+// are many. Sampling uses a random number, since a client can choose its trace ID. Queries are not
+// exported, since no list of parameters to redact is complete.
 #include "dataplane/stream/filter/tracing/tracing_priv.h"
 
 #define TRACEPARENT "traceparent"

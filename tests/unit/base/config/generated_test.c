@@ -13,7 +13,6 @@
 static void the_reference_page_is_fresh(void **state)
 {
     assert_up_to_date("docs/reference/configuration.md", config_print_reference, "config-docs");
-    assert_up_to_date("docs/reference/keys.md", config_print_key_index, "config-docs");
 }
 
 static void the_json_schema_is_fresh(void **state)

@@ -1,4 +1,10 @@
 // JSON Web Tokens (RFC 7519) in the compact form of RFC 7515. Pure.
+//
+// Weir uses jansson and OpenSSL, which it links anyway. Debian's cjose lacks EdDSA, its libjwt
+// lacks key sets, and rhonabwy needs GnuTLS.
+//
+// A worker remembers a keyed hash of each verified token. The hash also covers the keys, settings
+// and revocations, so a change invalidates the remembered tokens without a message to the workers.
 #pragma once
 
 #include "base/config/model/model.h"

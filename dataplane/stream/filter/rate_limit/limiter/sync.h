@@ -2,6 +2,11 @@
 // the units that the workers have allowed, sends them in batches, and merges the totals of all
 // nodes into the limits' tables. Workers never wait for it. Only the main thread calls these
 // functions. See docs/design/guards.md#rate-limit-store.
+//
+// The store holds totals. With increments, a node that misses an entry could never learn the total.
+// The nodes' clocks need not agree. Each node holds all nodes' keys, or a client would get a fresh
+// burst on each. The script computes its key names, which rules out Redis Cluster. hiredis only
+// formats and parses: Debian 12's version has no TLS, and blocks while it resolves names.
 #pragma once
 
 #include "base/config/config.h"
