@@ -12,6 +12,18 @@
 #define INITIAL_WINDOW  (32ULL * NGTCP2_MAX_UDP_PAYLOAD_SIZE)
 #define CHECKED_RELEASE 0x010b // 1.11
 
+// The connection is one block of the worker's allocator, in which `ssthresh` follows `cwnd`.
+static uint64_t *find_window(ngtcp2_conn *quic, const ngtcp2_conn_info *info)
+{
+    uint64_t *words = (uint64_t *)quic;
+    const size_t count = malloc_usable_size(quic) / sizeof(*words);
+    for (size_t i = 0; i + 1 < count; i++) {
+        if (words[i] == info->cwnd && words[i + 1] == info->ssthresh)
+            return &words[i];
+    }
+    return NULL;
+}
+
 void initial_window_raise(ngtcp2_conn *quic)
 {
     ngtcp2_conn_info info;
@@ -19,14 +31,12 @@ void initial_window_raise(ngtcp2_conn *quic)
     // A smaller window means that the handshake has lost a packet.
     if (ngtcp2_version(0)->version_num >> 8 != CHECKED_RELEASE || info.cwnd < LIBRARY_WINDOW)
         return;
-    // The connection is one block of the worker's allocator, in which `ssthresh` follows `cwnd`.
-    const uint64_t fields[] = {info.cwnd, info.ssthresh};
-    void *field = memmem(quic, malloc_usable_size(quic), fields, sizeof(fields));
+    uint64_t *field = find_window(quic, &info);
     if (!field)
         return;
-    const uint64_t raised = info.cwnd + (INITIAL_WINDOW - LIBRARY_WINDOW);
-    memcpy(field, &raised, sizeof(raised));
+    const uint64_t before = *field, raised = before + (INITIAL_WINDOW - LIBRARY_WINDOW);
+    *field = raised;
     ngtcp2_conn_get_conn_info(quic, &info);
     if (info.cwnd != raised)
-        memcpy(field, fields, sizeof(fields));
+        *field = before;
 }
