@@ -12,7 +12,7 @@
 // Once the state no longer needs the version, a snapshot replaces the commands, and every release
 // can run again.
 //
-// They do not cover stored files and erasures, which 0.2.0 would drop but 0.3.0 can read.
+// The guards do not cover stored files and erasures, which 0.2.0 would drop but 0.3.0 can read.
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "controlplane/cluster/cluster_priv.h"

@@ -1,6 +1,6 @@
 // The cache's disk tier: a circular log of opaque, checksummed records, and an index in memory of
 // 16 bytes per entry. It knows neither HTTP nor the store.
-// docs/design/cache.md#disk-tier has the format.
+// docs/design/cache.md#disk-tier
 //
 // Every record has a position that grows with each write and is never used again. Records below the
 // floor are gone. The floor rises when a segment is recycled, when the index is full, and when a

@@ -1,8 +1,8 @@
 // Portable records of flows, for other nodes and for the next process. A record names its VIP,
 // server and local address by their addresses, because slots mean nothing elsewhere. Pure.
 //
-// The encoding is a stored format. A reader skips a kind that it does
-// not know, and bytes after the fields that it knows.
+// The encoding is a stored format. A reader skips a kind that it does not know, and bytes after the
+// fields that it knows.
 //
 // A record is its kind (1 byte), the length of its body (1 byte), and the body. An endpoint is a
 // length of 4 or 16, the address, and the port. A key is the IP protocol, the client's endpoint and

@@ -1,7 +1,4 @@
 // Puts a packet into a GUE tunnel with a list of hops.
-//
-// A UDP sender that clears DF does not repeat a lost datagram. Its outer IPv4 header therefore has
-// no DF either, and gets an identification from a counter for the server's address.
 #include "dataplane/packet/parts/forward/wrap_priv.h"
 #include "dataplane/packet/wire/vlan.h"
 

@@ -1,4 +1,7 @@
 // Puts a packet into its server's tunnel.
+//
+// A UDP sender that clears DF does not repeat a lost datagram. Its outer IPv4 header therefore has
+// no DF either, and gets an identification from a counter for the server's address.
 #pragma once
 
 #include "dataplane/packet/parts/forward/forward.h"
