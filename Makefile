@@ -110,17 +110,20 @@ else
 	@bench/exercise '$(NAME)' '$(VALUES)'
 endif
 
+# The student's file as one word of the shell. Some shells leave a ~ after = as it is.
+APP_FILE = '$(subst ','\'',$(patsubst ~/%,$(HOME)/%,$(APP)))'
+
 case:
 ifeq ($(NAME),)
 	@bench/case
-else ifneq ($(and $(APP),$(shell test -e '$(APP)' || echo new)),)
-	@bench/case '$(NAME)' --starter '$(APP)'
+else ifneq ($(and $(APP),$(shell test -e $(APP_FILE) || echo new)),)
+	@bench/case '$(NAME)' --starter $(APP_FILE)
 else
-	@bench/case --check '$(NAME)' $(if $(APP),--app '$(APP)')
+	@bench/case --check '$(NAME)' $(if $(APP),--app $(APP_FILE))
 	@tools/install-packages case
 	@$(SET_UP_BENCH)
 	@ninja -C build-bench programs
-	@bench/case '$(NAME)' $(if $(APP),--app '$(APP)') $(ARGS)
+	@bench/case '$(NAME)' $(if $(APP),--app $(APP_FILE)) $(ARGS)
 endif
 
 deb:

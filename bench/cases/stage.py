@@ -18,7 +18,6 @@ import os
 import re
 import secrets
 import socket
-import sys
 import textwrap
 import threading
 from collections.abc import Callable, Iterable
@@ -33,7 +32,8 @@ from kit.rig import free_port  # type: ignore[import]
 
 ROOT = Path(__file__).resolve().parent.parent.parent
 SCRATCH = "/var/tmp"  # /tmp may be a tmpfs, and the log needs a disk
-RESPONSE_SECONDS = 60
+RESPONSE_SECONDS = 50  # below the timeout of a backend, so that a hang is seen as one
+NOTICE_SECONDS = 15
 CaseError: type[Exception] = lab.LabError
 TRACEBACK = re.compile(r"^Traceback \(most recent call last\):\n(?: .*\n)+\S.*\n", re.MULTILINE)
 T = TypeVar("T")
@@ -55,10 +55,11 @@ class Reply:
     headers: dict[str, str]  # names in lower case
     body: bytes
     ms: float
+    request: str
 
     def json(self) -> Any:
         if not 200 <= self.status < 300:
-            raise CaseError(f"unexpected status {self.status}: {self.body[:200]!r}")
+            raise CaseError(f"{self.request} got {self.status} {self.body[:200]!r}")
         return json.loads(self.body)
 
 
@@ -127,6 +128,8 @@ class Stage:
 
     def __init__(self, case: Path, app: Path, build: Path, short: bool) -> None:
         self.case, self.app_file, self.build, self.short = case, app, build, short
+        if short and "WEIR_PATIENCE" not in os.environ:
+            lab.PATIENCE = 1
         self.checks: list[bool] = []
         self.bad_request = ""  # the step's last 400, which a ValueError of the application causes
         self.ports: dict[int, int] = {}
@@ -196,7 +199,7 @@ class Stage:
         return namespace
 
     def app_command(self, *arguments: object) -> list[str]:
-        return ["env", f"PYTHONPATH={ROOT}", lab.PYTHON, "-Bu", str(self.app_file),
+        return ["env", f"PYTHONPATH={ROOT}", lab.PYTHON, "-BuXfaulthandler", str(self.app_file),
                 *map(str, arguments)]
 
     def app(self, *arguments: object) -> Program:
@@ -212,11 +215,21 @@ class Stage:
             raise StepFailed(f"`{self.app_file.name} {' '.join(map(str, arguments))}` ended with "
                              f"{ended} instead of {status}.\n{process.said()}".rstrip())
 
+    def app_processes(self) -> list[Any]:
+        return [process for process in self.lab.processes if process.name == "app"]
+
+    def app_output(self) -> list[tuple[Any, str]]:
+        """Returns what each process has printed, except for what stop_at_exception() reports."""
+        def other(traceback: re.Match[str]) -> str:
+            return "" if f'File "{self.app_file}"' in traceback[0] else traceback[0]
+
+        return [(process, TRACEBACK.sub(other, process.said())) for process in self.app_processes()]
+
     def stop_at_exception(self) -> None:
         """Ends the run if the application has printed a traceback through its own file."""
         frame = f'  File "{self.app_file}"'
-        for process in self.lab.processes:
-            for traceback in TRACEBACK.findall(process.said() if process.name == "app" else ""):
+        for process in self.app_processes():
+            for traceback in TRACEBACK.findall(process.said()):
                 if frame in traceback:
                     raise StepFailed("The application raised an exception:\n"
                                      + traceback[traceback.index(frame):].rstrip())
@@ -232,18 +245,20 @@ class Stage:
         if key not in self.connections:
             self.connections[key] = http.client.HTTPConnection(
                 self.address(port), timeout=RESPONSE_SECONDS)
-        connection, began = self.connections[key], monotonic()
+        connection, began, request = self.connections[key], monotonic(), f"{method} {target}"
         try:
             connection.request(method, target, body, headers or {})
             response = connection.getresponse()
             reply = Reply(response.status, {name.lower(): value for name, value
                                             in response.getheaders()},
-                          response.read(), 1000 * (monotonic() - began))
+                          response.read(), 1000 * (monotonic() - began), request)
+        except TimeoutError:
+            raise CaseError(f"{request} got no response within {RESPONSE_SECONDS} s") from None
         except (OSError, http.client.HTTPException) as error:
             connection.close()
-            reply = Reply(0, {}, repr(error).encode(), 1000 * (monotonic() - began))
+            reply = Reply(0, {}, repr(error).encode(), 1000 * (monotonic() - began), request)
         if reply.status == 400:
-            self.bad_request = f"{method} {target} got 400 {reply.body[:200]!r}"
+            self.bad_request = f"{request} got 400 {reply.body[:200]!r}"
         elif reply.status in (0, 502, 503):
             self.stop_at_exception()
         return reply
@@ -268,8 +283,14 @@ class Stage:
 
     def wait_until(self, condition: Callable[[], T], what: str, seconds: float = 60) -> T:
         """Polls until the condition's value is true, and returns it."""
+        notice_at = monotonic() + NOTICE_SECONDS
+
         def poll() -> T:
+            nonlocal notice_at
             self.stop_at_exception()
+            if monotonic() > notice_at:
+                notice_at = math.inf
+                self.figure("still waiting", f"for {what}. Ctrl-C shows where the application is.")
             return condition()
 
         value: T = lab.wait_until(poll, seconds, what)
@@ -278,7 +299,7 @@ class Stage:
     def eventually(self, condition: Callable[[], object], seconds: float = 10) -> bool:
         """Waits for what a wrong application never does, so that a check can say what it saw."""
         deadline = monotonic() + lab.PATIENCE * seconds
-        self.wait_until(lambda: condition() or monotonic() > deadline, "a condition", 2 * seconds)
+        self.wait_until(lambda: condition() or monotonic() > deadline, "a result", 2 * seconds)
         return bool(condition())
 
     def step(self, text: str) -> None:
@@ -301,7 +322,3 @@ class Stage:
                 self.figure("last bad request", self.bad_request)
             print(textwrap.fill(idea, 100, initial_indent=f"{'':10}look at: ",
                                 subsequent_indent=" " * 19), flush=True)
-
-    def print_logs(self) -> None:
-        for process in self.lab.processes:
-            print(f"--- {process.name}:\n{process.said()[-1500:]}", file=sys.stderr)

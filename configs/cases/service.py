@@ -7,6 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from email.message import Message
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import Any
 from urllib.parse import parse_qsl
 
 
@@ -74,6 +75,10 @@ def serve(address: str, handle: Callable[[Request], Response]) -> None:
 
     class Server(ThreadingHTTPServer):
         request_queue_size = 1024
+
+        def handle_error(self, request: Any, client_address: Any) -> None:
+            if not isinstance(sys.exception(), ConnectionError):  # a client may leave at any time
+                super().handle_error(request, client_address)
 
     host, _, port = address.rpartition(":")
     with Server((host, int(port)), Handler) as server:

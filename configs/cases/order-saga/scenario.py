@@ -90,6 +90,10 @@ class Saga:
     def balances(self) -> dict[str, dict[str, int]]:
         return {step: dict(self.sql(step, "SELECT * FROM balances")) for step in STEPS}
 
+    def deposit(self, amount: int) -> None:
+        for step in STEPS:
+            self.sql(step, "UPDATE balances SET amount = amount + ?", amount)
+
     def check_ended(self, claim: str) -> None:
         states = self.states()
         waiting = collections.Counter(state for state in states.values() if state in STEPS)
@@ -155,6 +159,16 @@ class Saga:
                     "Timeouts. A deadline cancels a waiting order. The silent step may still act, "
                     "so it needs an undo too.")
 
+    def reply(self, names: list[str], message: dict[str, str]) -> None:
+        """Sends the message about each order to the shop, and waits until that has read it."""
+        producer = log.producer(self.stage.address(BROKER))
+        for name in names:
+            producer.produce("replies", json.dumps({"order": name} | message))
+        producer.flush(60)
+        end = self.ends()["replies"]
+        self.stage.wait_until(lambda: bool(self.sql("shop", "SELECT * FROM position")[0][0] >= end),
+                              "the shop to read its replies")
+
     def late_parcels(self) -> None:
         stage, shipping = self.stage, self.programs["shipping"]
         names = self.new_orders(10, item="item0", customer="customer0", region="region0",
@@ -163,10 +177,12 @@ class Saga:
         shipping.kill()
         self.place_all(names)
         stage.eventually(lambda: [*self.states().values()].count("shipping") == len(names))
-        producer = log.producer(stage.address(BROKER))
-        for name in names:
-            producer.produce("replies", json.dumps({"order": name, "from": "deadline"}))
-        producer.flush(60)
+        self.reply(names, {"from": "stock", "result": "done"})
+        waiting = [*self.states().values()].count("shipping")
+        stage.check("a repeated reply of an earlier step moves no order", waiting == len(names),
+                    f"{waiting} of {len(names)} still wait for shipping",
+                    "Stale replies. Only the reply of the awaited step may advance an order.")
+        self.reply(names, {"from": "deadline"})
         shipping.start()
         self.settle()
         completed = sum(state == "completed" for name, state in self.states().items()
@@ -177,8 +193,10 @@ class Saga:
                     "cancel an order that has reached shipping.")
 
     def repeat_all(self) -> None:
-        stage, states, balances = self.stage, self.states(), self.balances()
+        stage = self.stage
         stage.step("Repeats: every command and reply is appended to its topic again")
+        self.deposit(PLENTY)  # a refused `do` must stay refused, also if it could succeed now
+        states, balances, results = self.states(), self.balances(), set()
         producer, ends = log.producer(stage.address(BROKER)), self.ends()
         left = {topic: ends[topic] for topic in INPUTS.values()}
         with contextlib.closing(log.reader(stage.address(BROKER), list(left))) as reader:
@@ -187,6 +205,7 @@ class Saga:
                     if not record.error() and left[record.topic()]:
                         left[record.topic()] -= 1
                         producer.produce(record.topic(), record.value())
+                        results.add(json.loads(record.value()).get("result", "done"))
                 producer.flush(60)
                 return not any(left.values())
 
@@ -199,7 +218,11 @@ class Saga:
         stage.check("nothing changes", repeats > 0 and orders == accounts == 0,
                     f"{repeats} repeats changed {orders} orders and {accounts} accounts",
                     "Idempotence. Each handler must compare a message with the order's stored "
-                    "state, and ignore one that does not fit.")
+                    "state, and ignore one that does not fit. A refusal is final.")
+        stage.check("each result is `done` or `refused`", results == {"done", "refused"},
+                    ", ".join(sorted(map(str, results))),
+                    "The contract. Another team's shop must understand the replies too.")
+        self.deposit(-PLENTY)
 
     def audit(self) -> None:
         """Compares each database with the requests that the clients sent."""

@@ -112,7 +112,7 @@ class Matcher:
 
         The second argument of self.call() has the errors for which it returns None:
 
-            self.call("lock.acquire", ("held", "not-found"), lock=NAME, lease=lease)["token"]
+            self.call("lock.acquire", ("held", "not-found"), lock=NAME, lease=lease)    has "token"
             self.call("lease.get", "not-found", lease=lease)
             self.call("key.get", "not-found", key=KEY)
             self.call("key.put", "fenced", key=KEY, value=TEXT)

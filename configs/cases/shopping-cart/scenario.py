@@ -85,10 +85,17 @@ class Store:
         stage, count = self.stage, len(self.carts)
         stage.step(f"Both zones add an item to {count} carts in each of three buckets")
         cpu_us = self.cpu_us()
-        east, west = ([reply.json() for bucket in BUCKETS
-                       for reply in self.send(zone, bucket, {"add": item})]
-                      for zone, item in (("east", "book"), ("west", "lamp")))
+        replies = [[reply for bucket in BUCKETS for reply in self.send(zone, bucket, {"add": item})]
+                   for zone, item in (("east", "book"), ("west", "lamp"))]
         cpu_us = self.cpu_us() - cpu_us
+        statuses = collections.Counter(reply.status for reply in replies[0] + replies[1])
+        stage.check("every write is accepted", statuses.keys() == {200},
+                    ", ".join(f"{count} got {status}" for status, count in statuses.items()),
+                    "Responses. A replica without the cart responds with an empty list, which "
+                    "counts for the quorum.")
+        if statuses.keys() != {200}:
+            return
+        east, west = ([reply.json() for reply in zone] for zone in replies)
         same = sum(one["coordinator"] == other["coordinator"] for one, other in zip(east, west))
         shares = collections.Counter(cart["coordinator"] for cart in east)
         stage.check("both zones send a cart to the same replica",

@@ -79,8 +79,9 @@ class Grading(unittest.TestCase):
     def solution_passes(self, name):
         self.app.write_text(solution(name))
         page = (ROOT / f"docs/cases/{name}.md").read_text()
-        claims = [re.findall(r"^  held +([^:\n]*)", text, re.MULTILINE)
-                  for text in (page, self.grade(name, 0))]
+        output = self.grade(name, 0)
+        self.assertNotIn("rdkafka#", output)
+        claims = [re.findall(r"^  held +([^:\n]*)", text, re.MULTILINE) for text in (page, output)]
         self.assertEqual(*([re.sub(r"\d[\d,]*", "N", claim) for claim in each] for each in claims),
                          "the page must quote a run with the same checks")
 
@@ -90,8 +91,8 @@ class Grading(unittest.TestCase):
                          rf'(?s)raised an exception:\n  File "{self.app}".*'
                          r"\nNotImplementedError: write \w")
 
-    def mistake_is_named(self, name):
-        mistake = MISTAKES[name]
+    def mistake_is_named(self, name, mistake=None):
+        mistake = mistake or MISTAKES[name]
         self.app.write_text(solution(name).replace(mistake.right, mistake.wrong))
         output = self.grade(name, 1)
         first = re.search(r"(?s)FAILED +([^:]*): \S.*? look at: ([^.]*)", output)

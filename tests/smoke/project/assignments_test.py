@@ -2,6 +2,7 @@
 cases_test.py grades all of them."""
 
 import ast
+import os
 import re
 import subprocess
 
@@ -44,6 +45,16 @@ class Starters(Grading):
 
         self.assertIn("Wrote the starter", make())
         self.assertIn(f"bench/case 'news-feed' --app '{self.app}'", make("--dry-run"))
+
+    def test_make_takes_a_home_directory_and_an_apostrophe(self):
+        subprocess.run(["make", "-C", ROOT, "case", "NAME=news-feed", "APP=~/Ada's.py"],
+                       env=os.environ | {"HOME": self.app.parent}, capture_output=True, check=True)
+        self.assertIn("Task:", self.app.with_name("Ada's.py").read_text())
+
+    def test_what_the_application_prints_is_shown(self):
+        self.assertEqual(0, call("image-cdn", "--starter", self.app)[0])
+        self.app.write_text(self.app.read_text().replace("raise Not", "print(42); raise Not"))
+        self.assertRegex(self.grade("image-cdn", 1), r"--- mine.py.* printed.*:\n42\n")
 
     def test_a_students_file_is_never_replaced(self):
         self.app.write_text("mine")

@@ -4,13 +4,15 @@ with underscores for hyphens. assignments_test.py is the quick part."""
 
 import os
 import pathlib
+import re
 import shutil
 import signal
 import tempfile
 import unittest
 
 import harness
-from assignments import NAMES, ROOT, Grading, call, start
+import lab
+from assignments import NAMES, ROOT, Grading, Mistake, call, start
 
 
 class Command(unittest.TestCase):
@@ -41,7 +43,7 @@ class Command(unittest.TestCase):
             'stage.check("wrong", False, "1", "A")', 'stage.check("right", True, "2", "B")'))
         self.assertEqual(1, status, output)
         self.assertRegex(output,
-                         "FAILED +wrong: 1\n +look at: A\n +held +right: 2\n\n1 of 2 checks")
+                         "FAILED +wrong: 1\n +look at: A\n +held +right: 2\n\n.*\n1 of 2 checks")
 
     def test_no_step_follows_a_failed_one(self):
         status, output = call("own", root=self.tree_with(
@@ -65,12 +67,29 @@ class Command(unittest.TestCase):
         self.assertEqual(paths, list(filter(os.path.exists, paths)))
         for run in runs:
             run.send_signal(signal.SIGINT)
-            self.assertEqual(("case: interrupted\n", 1), (run.stdout.read(), run.wait()))
+            self.assertIn("FAILED  the step runs to its end: interrupted\n", run.stdout.read())
+            self.assertEqual(1, run.wait())
         self.assertEqual([], list(filter(os.path.exists, paths)))
 
 
 class Cases(Grading):
-    pass
+    def test_an_interrupt_names_the_line_of_an_endless_loop(self):
+        self.assertEqual(0, call("image-cdn", "--starter", self.app)[0])
+        looping = self.app.with_name("looping")
+        self.app.write_text(re.sub(r"raise NotImplementedError.*",
+                                   f"open('{looping}', 'w'); import time; time.sleep(3600)",
+                                   self.app.read_text()))
+        with start("image-cdn", "--app", self.app) as run:
+            self.addCleanup(run.terminate)
+            lab.wait_until(looping.exists, 60, "the loop")
+            run.send_signal(signal.SIGINT)
+            line = re.search(r"`mine.py.*` was still in \w+\(\), at line (\d+)", run.stdout.read())
+        self.assertIn("time.sleep", self.app.read_text().splitlines()[int(line[1]) - 1])
+
+    def test_a_saga_that_takes_any_reply_fails(self):
+        self.mistake_is_named("order-saga", Mistake(
+            'reply["from"] == state and', 'reply["from"] in STEPS and',
+            "a repeated reply of an earlier step moves no order", "Stale replies"))
 
 
 for case in NAMES:
