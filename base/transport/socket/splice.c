@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/transport/connection.h"
@@ -110,7 +111,21 @@ static bool append(struct batch *batch, struct iovec *parts, uint32_t count, boo
     return false;
 }
 
-// The bytes around the runs are copied into the pipe, which costs less than a send for each.
+// Copies the parts to the socket, past the empty pipe. Returns true if it has taken them all.
+static bool send_ahead(struct batch *batch, struct iovec *parts, uint32_t count)
+{
+    size_t size = 0;
+    for (uint32_t i = 0; i < count; i++)
+        size += parts[i].iov_len;
+    const struct msghdr message = {.msg_iov = parts, .msg_iovlen = count};
+    ssize_t taken = sendmsg(batch->fd, &message, MSG_DONTWAIT | MSG_NOSIGNAL | MSG_MORE);
+    batch->sent += taken < 0 ? 0 : (size_t)taken;
+    return taken == (ssize_t)size;
+}
+
+// The bytes around the runs are copied into the pipe, which costs less than a send for each. The
+// exception is the head before an aligned part, such as a file's copy. With its head in the pipe,
+// a file of 1 MiB takes a fifth more CPU time on loopback.
 size_t splicer_send(struct splicer *splicer, int fd, const struct iovec *parts,
                     struct buffer *const *buffers, uint32_t count)
 {
@@ -134,7 +149,9 @@ size_t splicer_send(struct splicer *splicer, int fd, const struct iovec *parts,
                                     parts[i].iov_len - before - run.iov_len};
         if (before > 0)
             copied[copied_count++] = (struct iovec){parts[i].iov_base, before};
-        if (copied_count > 0 && !append(&batch, copied, copied_count, true))
+        const bool goes_ahead = before == 0 && batch.piped == 0;
+        if (copied_count > 0 && !(goes_ahead ? send_ahead(&batch, copied, copied_count)
+                                             : append(&batch, copied, copied_count, true)))
             return batch.sent;
         buffers[i]->number = SPLICE_DONE;
         if (!append(&batch, &run, 1, false))

@@ -95,6 +95,7 @@ static void bytes_that_a_peer_did_not_take_reach_no_other(void **unused)
     assert_int_equal(setsockopt(slow[0], SOL_SOCKET, SO_SNDBUF, &(int){8192}, sizeof(int)), 0);
     size_t sent = send_parts(slow[0], 1, &size);
     assert_in_range(sent, 1, size - 1);
+    assert_int_equal(send_parts(slow[0], 0, &size), 0);
     assert_int_equal(send_parts(slow[0], 1, &size), 0);
     assert_int_equal(read(slow[1], got, sizeof(got)), sent);
     assert_memory_equal(got, expected, sent);
