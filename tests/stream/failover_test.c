@@ -182,6 +182,39 @@ static void a_queued_request_of_a_gone_client_never_runs(void **state)
     rig_close(&rig);
 }
 
+// One client queues three requests, and another client's request overtakes the last two. The two
+// IPv6 addresses have the same XOR of their halves.
+static void clients_take_turns_in_the_queue(void **state)
+{
+    static const char *const pairs[][2] = {
+        {"TCP4 192.0.2.1 192.0.2.9", "TCP4 192.0.2.2 192.0.2.9"},
+        {"TCP6 2001:db8:0:1::2 2001:db8::9", "TCP6 2001:db8:0:2::1 2001:db8::9"},
+    };
+    for (size_t i = 0; i < COUNT_OF(pairs); i++) {
+        struct stream_rig rig;
+        rig_open_alone(&rig, "accept-proxy-protocol: ['::/0'],",
+                       "max-requests: 1, queue-timeout: 1h,");
+        int clients[5], server = -1;
+        for (uint32_t j = 0; j < COUNT_OF(clients); j++) {
+            clients[j] = rig_requestf(&rig, "PROXY %s 1000 80\r\n" REQUEST("GET", "/%u", ""),
+                                      pairs[i][j == 4], j);
+            if (j == 0)
+                server = rig_accept(&rig, NULL);
+            RIG_AWAIT(rig_count(&rig, STREAM_BACKEND_WAITING, LEDGER_BACKEND) == j);
+        }
+        char order[4] = "";
+        for (size_t j = 0; j < 3; j++) {
+            order[j] = rig_read_head(server)[strlen("GET /")];
+            rig_say(server, OK_EMPTY);
+        }
+        assert_non_null(strchr(order, '4'));
+        for (size_t j = 0; j < COUNT_OF(clients); j++)
+            close(clients[j]);
+        close(server);
+        rig_close(&rig);
+    }
+}
+
 static void a_late_half_close_can_be_allowed(void **state)
 {
     struct stream_rig rig;
@@ -281,6 +314,7 @@ int main(void)
         cmocka_unit_test(a_late_close_is_no_stale_connection),
         cmocka_unit_test(a_client_that_closes_ends_its_request),
         cmocka_unit_test(a_queued_request_of_a_gone_client_never_runs),
+        cmocka_unit_test(clients_take_turns_in_the_queue),
         cmocka_unit_test(a_late_half_close_can_be_allowed),
         cmocka_unit_test(tunnels_and_streams_free_their_request_slot),
         cmocka_unit_test(only_max_connections_limits_tcp_connections),

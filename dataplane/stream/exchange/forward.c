@@ -20,11 +20,12 @@ static struct exchange *exchange_of(struct upstream *upstream)
 uint64_t forward_hash(const struct exchange *exchange, const struct config_backend *backend)
 {
     const struct siphash_key key = {.k0 = exchange->stream.env->config->node.hash_seed};
-    if (backend->hash_by == CONFIG_HASH_BY_ADDRESS && !config_backend_balancer(backend)->by_hash) {
-        // It places no request. Only a queue reads it, and hashes it first.
-        uint64_t words[2];
-        memcpy(words, exchange->stream.client_address.bytes, sizeof(words));
-        return words[0] ^ words[1];
+    if (backend->hash_by == CONFIG_HASH_BY_ADDRESS && !config_backend_balancer(backend)->by_hash &&
+        ip_is_v4(&exchange->stream.client_address)) {
+        // Only a queue reads the result, and hashes it first. An IPv4 address fits in it whole.
+        uint64_t address;
+        memcpy(&address, exchange->stream.client_address.bytes + 8, sizeof(address));
+        return address;
     }
     const struct http_message *request = &exchange->stream.request;
     struct span by = span_of(exchange->stream.client_address.bytes, 16), found;
