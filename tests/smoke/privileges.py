@@ -1,8 +1,18 @@
 """What /proc shows of a daemon that has given up root."""
 
 import contextlib
+import os
 import pathlib
 import pwd
+
+
+def own_user():
+    """Returns a user ID for the daemons of this process.
+
+    Since Linux 6.14, all io_urings of a user count against one limit of locked memory. Where root
+    cannot raise that limit, a few tests that run at once as `nobody` exhaust it.
+    """
+    return 30000 + os.getpid() % 30000
 
 
 def statuses(pid):
@@ -14,9 +24,12 @@ def statuses(pid):
 
 
 def assert_unprivileged(test, pid, user):
-    entry = pwd.getpwnam(user)
-    wanted = {"Uid": [str(entry.pw_uid)] * 4, "Gid": [str(entry.pw_gid)] * 4, "NoNewPrivs": ["1"],
-              "Seccomp": ["2"],
+    try:
+        entry = pwd.getpwuid(user) if isinstance(user, int) else pwd.getpwnam(user)
+        uid, gid = entry.pw_uid, entry.pw_gid
+    except KeyError:
+        uid = gid = user
+    wanted = {"Uid": [str(uid)] * 4, "Gid": [str(gid)] * 4, "NoNewPrivs": ["1"], "Seccomp": ["2"],
               **{f"Cap{kind}": ["0" * 16] for kind in ("Inh", "Prm", "Eff", "Bnd", "Amb")}}
     threads = list(statuses(pid))
     test.assertTrue(threads)

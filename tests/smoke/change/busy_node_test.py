@@ -6,6 +6,7 @@ import harness
 from change import tables
 from change.relay import NEW, OLD
 from change.scene import LOADS, Scene
+from privileges import own_user
 
 
 class BusyNode(unittest.TestCase):
@@ -23,7 +24,7 @@ class BusyNode(unittest.TestCase):
             scene.fail_to_upgrade()
 
     def test_kills_with_stalled_peers(self):
-        with Scene(harness.BUILD, user="nobody") as scene:
+        with Scene(harness.BUILD, user=own_user()) as scene:
             scene.stall_peers()
             scene.kill(NEW, scene.steps.index("new:ready"))
             scene.kill(OLD, scene.steps.index("new:cache-disk"))

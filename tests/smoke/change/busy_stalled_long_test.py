@@ -4,6 +4,7 @@ import unittest
 
 import harness
 from change.changes import Changes
+from privileges import own_user
 
 
 class StalledAsRoot(Changes, unittest.TestCase):
@@ -11,7 +12,7 @@ class StalledAsRoot(Changes, unittest.TestCase):
 
 
 class StalledWithUser(Changes, unittest.TestCase):
-    user, stalls = "nobody", True
+    user, stalls = own_user(), True
 
 
 if __name__ == "__main__":

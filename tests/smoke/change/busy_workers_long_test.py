@@ -4,10 +4,11 @@ import unittest
 
 import harness
 from change.changes import Changes
+from privileges import own_user
 
 
 class WithUserAnd64Workers(Changes, unittest.TestCase):
-    workers, user = 64, "nobody"
+    workers, user = 64, own_user()
 
 
 if __name__ == "__main__":

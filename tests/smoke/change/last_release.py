@@ -9,6 +9,7 @@ import harness
 from change.loads_services import Downloads
 from change.node import PROGRAM
 from change.scene import Scene
+from privileges import own_user
 
 
 class LastRelease(unittest.TestCase):
@@ -24,7 +25,7 @@ class LastRelease(unittest.TestCase):
         self.go_back_and_forth(None)
 
     def test_with_a_user(self):
-        self.go_back_and_forth("nobody")
+        self.go_back_and_forth(own_user())
 
 
 if __name__ == "__main__":

@@ -11,6 +11,7 @@ import harness
 from lab import PATIENCE, PROGRAMS, PYTHON, adopt_orphans, run, wait_until
 from pair import VRRP, wait_for_role
 from plane import Control
+from privileges import own_user
 from streams import HOST, StreamTest, configuration, upgraded
 
 WITHOUT_IPV6 = [PYTHON, "-B", os.path.join(PROGRAMS, "without_ipv6.py")]
@@ -35,9 +36,9 @@ class Addresses(HostTest):
         """The monitor binds the ports, because they are below 1024."""
         os.chmod(self.lab.folder, 0o755)
         os.makedirs(self.lab.path("data"), exist_ok=True)
-        shutil.chown(self.lab.path("data"), "nobody")
+        shutil.chown(self.lab.path("data"), own_user())
         self.config = configuration(
-            node={"name": "smoke", "user": "nobody"},
+            node={"name": "smoke", "user": own_user()},
             certificates=[{"name": "web", **self.authority.issue("web", "localhost")}],
             listeners=[{"name": "plain", "address": ":80"},
                        {"name": "tls", "address": ":443", "tls": {"certificates": ["web"]},

@@ -14,6 +14,7 @@ import http_server
 from certificates import Authority
 from faults.sites import Injector
 from lab import PATIENCE, Lab, adopt_orphans, wait_for_orphan, wait_until
+from privileges import own_user
 from streams import HOST, PLAIN, backend, configuration, has_ended
 
 SECONDS = 10  # the limit of each wait, before PATIENCE
@@ -115,7 +116,7 @@ class Node:
         for folder in (self.data, self.run):
             shutil.rmtree(folder, ignore_errors=True)
         self.data.mkdir()
-        shutil.chown(self.data, "nobody")
+        shutil.chown(self.data, own_user())
 
     def add(self, section, *items):
         self.config.setdefault(section, []).extend(items)

@@ -18,6 +18,7 @@ from faults.node import LARGE, ORIGIN, SECONDS, SMALL, TIMEOUT, Failed
 from lab import run
 from plane import TAP, device
 from plane import node as packet_node
+from privileges import own_user
 from reload import kafka
 from servers import wait_for_listener
 from streams import HOST, PLAIN, SECURE, backend
@@ -430,7 +431,7 @@ class Unprivileged(Tls):
 
     def configure(self, node):
         super().configure(node)
-        node.config["node"]["user"] = "nobody"
+        node.config["node"]["user"] = own_user()
 
 
 class UserReload(Reload):
@@ -589,7 +590,7 @@ class UserCommit(Commit):
 
     def configure(self, node):
         super().configure(node)
-        node.config["node"]["user"] = "nobody"
+        node.config["node"]["user"] = own_user()
         node.controlplane.command += ["--user", "daemon"]
 
 

@@ -7,6 +7,7 @@ import broker
 import harness
 from frozen import WALL, frozen_thread
 from lab import wait_until
+from privileges import own_user
 from streams import HOST, PLAIN, configuration
 
 
@@ -27,7 +28,7 @@ class Deadlines(broker.BrokerTest):
         def site(body):
             config = configuration(listeners=[{"name": "web", "address": f"{HOST}:{PLAIN}"}],
                                    routes=[{"name": "a", "respond": {"status": 200, "body": body}}])
-            config["node"]["user"] = "nobody"
+            config["node"]["user"] = own_user()
             return config
         plane = self.new_plane(site("one"))
         self.addCleanup(harness.assert_clean_end, plane)

@@ -14,6 +14,7 @@ import harness
 from certificates import backdate
 from lab import own_processor, run, wait_until
 from plane import Control
+from privileges import own_user
 from servers import wait_for_listener
 from streams import HOST, PLAIN, SECURE, StreamTest, backend, configuration, wait_for_records
 
@@ -147,7 +148,7 @@ class Edge(StreamTest):
             policy = self.file("openssl.cnf", f"openssl_conf=a\n{oids}a::ssl_conf=b\n"
                                f"b::system_default=c\nc::Ciphersuites={suite}\n".encode())
             os.chmod(policy, 0o600)
-            plane = self.new_plane({**self.secure("ec"), "node": {"user": "nobody"}}, "user")
+            plane = self.new_plane({**self.secure("ec"), "node": {"user": own_user()}}, "user")
             plane.under = ["env", f"OPENSSL_CONF={policy}"]
             self.addCleanup(plane.start(resolved=False).process.stop)
             with client_context().wrap_socket(self.dial(SECURE)) as tls:

@@ -10,6 +10,7 @@ import tempfile
 import harness
 from disks import ORIGIN, Disk, DiskTest, site
 from lab import PATIENCE, run, wait_until
+from privileges import own_user
 from streams import HOST, PLAIN, backend, request_once
 
 COMMANDS = ("drain", "app", "s1"), ("ban", "192.0.2.1"), ("unban", "192.0.2.2"), ("node", "drain")
@@ -48,7 +49,7 @@ class State(DiskTest):
         self.check_state(Disk(self), Disk.full, "No space left")
 
     def test_a_disk_without_inodes_and_a_user(self):
-        self.check_state(Disk(self), Disk.without_inodes, "No space left", user="nobody")
+        self.check_state(Disk(self), Disk.without_inodes, "No space left", user=own_user())
 
     def test_a_read_only_disk(self):
         self.check_state(Disk(self), Disk.read_only, "Read-only")
