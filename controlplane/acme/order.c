@@ -64,13 +64,20 @@ static bool post_order(struct acme_job *job, const char *replaces)
                      json_pack("{s:o, s:s*}", "identifiers", identifiers, "replaces", replaces));
 }
 
+// RFC 9773 section 5: a CA refuses `replaces` if another order has named that certificate. A CA
+// that cannot find the certificate may respond with 500, at every attempt.
+static bool may_be_caused_by_replaces(const struct acme_job *job)
+{
+    return acme_is_refused(job) || job->response.status == 500;
+}
+
 static bool create_order(struct acme_job *job, struct order *order)
 {
     const char *replaces = get_text(job->directory, "renewalInfo")
                                ? get_text(json_object_get(job->entry, "issued"), "renewal_id")
                                : NULL;
-    // RFC 9773 section 5: a CA refuses `replaces` if another order has named that certificate.
-    if (!post_order(job, replaces) && !(replaces && acme_is_refused(job) && post_order(job, NULL)))
+    if (!post_order(job, replaces) &&
+        !(replaces && may_be_caused_by_replaces(job) && post_order(job, NULL)))
         return acme_fail_request(job, "create the order");
     order->object = keep_response(job);
     order->url = acme_location(job);

@@ -204,13 +204,18 @@ class OneNode(AcmeTest):
         identifier = ca.requests[-1].path.removeprefix("/info/")
         self.assertEqual(serial, int.from_bytes(acme_ca.unbase64(identifier.split(".")[1]), "big"))
 
-        ca.rules["/order-plz"] = lambda request, forward: (
-            problem(409, "alreadyReplaced", "twice") if "replaces" in request.payload
-            else forward())
+        # An order that fails with `replaces` is repeated without it, unless the CA is busy.
         other = pathlib.Path(old.issue("other", *ORDER["domains"])["chain"]).read_bytes()
         ca.rules["/certZ"] = lambda *_: Response(200, {}, other)
-        self.assert_renewal_fails(self.member, "it is for another key")
-        self.assertIn(identifier, [request.payload.get("replaces") for request in ca.requests])
+        for refusal, error in ((problem(503, "serverInternal", "busy"), "busy"),
+                               (problem(500, "serverInternal", "no such serial"), "another key"),
+                               (problem(409, "alreadyReplaced", "twice"), "another key")):
+            ca.rules["/order-plz"] = lambda request, forward, refusal=refusal: (
+                refusal if "replaces" in request.payload else forward())
+            before = len(ca.requests)
+            self.assert_renewal_fails(self.member, error)
+            self.assertIn(identifier,
+                          [request.payload.get("replaces") for request in ca.requests[before:]])
 
         # A node that cannot store the new certificate says so, and catches up later.
         ca.rules = {}
