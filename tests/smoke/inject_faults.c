@@ -24,6 +24,7 @@
 
 struct site {
     int32_t offset;         // of the return address, from faults_attach()
+    int32_t jumps_to;       // the offset of the wrapper for a tail call, else 0
     _Atomic int32_t error;  // 0: the site is not armed
     _Atomic int32_t calls;  // all
     _Atomic int32_t viable; // calls whose arguments allow a failure
@@ -64,13 +65,24 @@ static int compare_offsets(const void *offset, const void *site)
     return *(const int32_t *)offset - ((const struct site *)site)->offset;
 }
 
-// Counts a call. Returns the error with which it must fail, or 0.
-static int error_at(const void *return_address, bool is_viable)
+// A tail call leaves no return address. An armed one stands for all tail calls of its wrapper.
+static struct site *find_site(intptr_t return_address, intptr_t wrapper)
 {
-    int32_t offset = (int32_t)((intptr_t)return_address - (intptr_t)faults_attach);
-    struct site *site = control ? bsearch(&offset, control->sites, (size_t)control->site_count,
-                                          sizeof(*site), compare_offsets)
-                                : NULL;
+    int32_t offset = (int32_t)(return_address - (intptr_t)faults_attach);
+    struct site *site = bsearch(&offset, control->sites, (size_t)control->site_count, sizeof(*site),
+                                compare_offsets);
+    for (int32_t i = 0; !site && i < control->site_count; i++) {
+        if (control->sites[i].error &&
+            control->sites[i].jumps_to == wrapper - (intptr_t)faults_attach)
+            site = &control->sites[i];
+    }
+    return site;
+}
+
+// Counts a call. Returns the error with which it must fail, or 0.
+static int error_at(const void *return_address, intptr_t wrapper, bool is_viable)
+{
+    struct site *site = control ? find_site((intptr_t)return_address, wrapper) : NULL;
     if (!site)
         return 0;
     site->calls++;
@@ -129,16 +141,16 @@ static bool submits(const struct io_uring *uring)
 // signature serves every function on x86-64.
 // NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp,performance-no-int-to-ptr)
 // NOLINTBEGIN(bugprone-macro-parentheses)
-#define DEFINE(name, is_viable, on_error)                                       \
-    long __real_##name(long a, ...);                                            \
-    long __wrap_##name(long a, long b, long c, long d, long e, long f, long g); \
-    long __wrap_##name(long a, long b, long c, long d, long e, long f, long g)  \
-    {                                                                           \
-        int error = error_at(__builtin_return_address(0), is_viable);           \
-        if (error) {                                                            \
-            on_error;                                                           \
-        }                                                                       \
-        return __real_##name(a, b, c, d, e, f, g);                              \
+#define DEFINE(name, is_viable, on_error)                                                      \
+    long __real_##name(long a, ...);                                                           \
+    long __wrap_##name(long a, long b, long c, long d, long e, long f, long g);                \
+    long __wrap_##name(long a, long b, long c, long d, long e, long f, long g)                 \
+    {                                                                                          \
+        int error = error_at(__builtin_return_address(0), (intptr_t)__wrap_##name, is_viable); \
+        if (error) {                                                                           \
+            on_error;                                                                          \
+        }                                                                                      \
+        return __real_##name(a, b, c, d, e, f, g);                                             \
     }
 
 #define WRAP_IF(name, errors, is_viable) DEFINE(name, is_viable, errno = error; return -1)

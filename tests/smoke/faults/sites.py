@@ -18,7 +18,7 @@ ERRORS = {name: errors.split()
 LASTING = 2 ** 30
 # The indexes of 32-bit words in `struct control` and `struct site`.
 PASSES, FAILURES, FIRED, ARMED_NS, SITES = 1, 2, 3, 4, 6
-ERROR, CALLS, VIABLE, SITE_WORDS = 1, 2, 3, 4
+ERROR, CALLS, VIABLE, SITE_WORDS = 2, 3, 4, 5
 
 
 class Site(collections.namedtuple("Site", "file function call line")):
@@ -33,8 +33,8 @@ class Site(collections.namedtuple("Site", "file function call line")):
 
 
 def find_calls(path, targets):
-    """Yields the return address and the target of each direct call or jump. A disassembler would
-    take many seconds. A jump leaves no return address, so the sweep never reaches a tail call."""
+    """Yields the end and the target of each direct call or jump, and whether it is a jump. A
+    disassembler would take many seconds. The sweep counts no tail calls, so it never arms one."""
     address, offset, size = (int(each, 16) for each in re.search(
         r" \.text +\w+ +(\w+) (\w+) (\w+)", run(["readelf", "-SW", path]).stdout).groups())
     with open(path, "rb") as file:
@@ -43,22 +43,22 @@ def find_calls(path, targets):
     for match in re.finditer(rb"[\xe8\xe9](?=(...[\x00-\x07\xf8-\xff]))", text, re.DOTALL):
         after = address + match.end() + 4
         if target := targets.get(after + int.from_bytes(match[1], "little", signed=True)):
-            yield after, target
+            yield after, target, match[0] == b"\xe9"
 
 
 def find_sites(path):
-    """Returns the sorted pairs of an offset and its site."""
+    """Returns sorted pairs: the first two fields of `struct site`, and the site."""
     symbols = {name: int(address, 16) for address, name in re.findall(
         r"^(\w+) [tT] (?:__wrap_|(?=faults_attach))(\w+)$", run(["nm", "-p", path]).stdout,
         re.MULTILINE)}
     calls = list(find_calls(path, {symbols[name]: name for name in ERRORS if name in symbols}))
     places = json.loads(run(["llvm-symbolizer", "--output-style=JSON", "--relativenames", "--obj",
-                             path, *(hex(after - 1) for after, _ in calls)]).stdout or "[]")
-    sites = []
-    for (after, call), place in zip(calls, places):
+                             path, *(hex(after - 1) for after, *_ in calls)]).stdout or "[]")
+    sites, origin = [], symbols["faults_attach"]
+    for (after, call, jumps), place in zip(calls, places):
         for frame in place["Symbol"]:  # the innermost one can be in a header of the C library
             if file := re.search(r"\b(base|controlplane|dataplane|storage)/.*", frame["FileName"]):
-                sites.append((after - symbols["faults_attach"], Site(
+                sites.append(((after - origin, symbols[call] - origin if jumps else 0), Site(
                     file[0], frame["FunctionName"].partition(".")[0], call, frame["Line"])))
                 break
     return sites
@@ -69,7 +69,7 @@ class Injector:
         self.path, self.sites = path, [site for _, site in sites]
         with open(path, "w+b") as file:
             file.write(struct.pack("i20x", len(sites)))
-            file.writelines(struct.pack("i12x", offset) for offset, _ in sites)
+            file.writelines(struct.pack("ii12x", *offsets) for offsets, _ in sites)
             file.flush()
             self.words = memoryview(mmap.mmap(file.fileno(), 0)).cast("i")
 
