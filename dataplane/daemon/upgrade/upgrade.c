@@ -47,6 +47,9 @@ bool upgrade_keeps_ports(const char *layout, const struct config *config)
 const char *upgrade_obstacle(const struct daemon *daemon)
 {
     error_buffer why;
+    // A running upgrade has passed these checks, and its successor may hold the huge pages now.
+    if (upgrade_is_active(daemon))
+        return NULL;
     if (!port_handover_supports(daemon->config))
         return "only PCI, AF_XDP and TAP devices, and bonds of PCI or TAP devices, can be handed "
                "over; a restart keeps the flows too";
