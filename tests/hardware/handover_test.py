@@ -101,6 +101,21 @@ class IgbHandover(HandoverTests, HardwareTest):
 class VirtioHandover(HandoverTests, HardwareTest):
     model = "virtio"
 
+    def test_too_few_huge_pages_refuse_an_upgrade(self):
+        before = self.bed.unit()["MainPID"]
+        self.guest.run("mkdir -p /run/taken; mount -t hugetlbfs none /run/taken")
+        try:
+            self.guest.run("""free=$(cat /sys/kernel/mm/hugepages/hugepages-2048kB/free_hugepages)
+                              fallocate --length $((2 * free))MiB /run/taken/pages""")
+            self.assertFalse(self.bed.ask("show status")["upgradable"])
+            result = self.guest.run("weirctl upgrade", check=False)
+        finally:
+            self.guest.run("umount /run/taken")
+        self.assertNotEqual(0, result.code)
+        self.assertRegex(result.output, "(?s)the free huge pages do not hold.*restart")
+        self.assertEqual(before, self.bed.unit()["MainPID"])
+        self.assertTrue(self.bed.ask("show status")["upgradable"])
+
 
 class BondHandover(HardwareTest):
     model = "a bond of igb and e1000e"

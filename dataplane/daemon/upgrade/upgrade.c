@@ -47,13 +47,11 @@ bool upgrade_keeps_ports(const char *layout, const struct config *config)
 const char *upgrade_obstacle(const struct daemon *daemon)
 {
     error_buffer why;
-    // A running upgrade has passed these checks, and its successor may hold the huge pages now.
-    if (upgrade_is_active(daemon))
-        return NULL;
     if (!port_handover_supports(daemon->config))
         return "only PCI, AF_XDP and TAP devices, and bonds of PCI or TAP devices, can be handed "
                "over; a restart keeps the flows too";
-    if (daemon->plane && plane_huge_pages(daemon->plane) &&
+    // During an upgrade, the successor may hold the huge pages that were free.
+    if (!upgrade_is_active(daemon) && daemon->plane && plane_huge_pages(daemon->plane) &&
         !port_handover_has_huge_pages(daemon->config, why))
         return "the free huge pages do not hold node.memory for a second process";
     if (daemon->has_lost_monitor)
