@@ -47,6 +47,40 @@ static uint32_t held_slot(const struct cache_object *object)
     return object->hash % HELD_SLOTS;
 }
 
+// Adds `change`, which may be negative. Returns true if no reference is left.
+static bool add_counts(struct cache_object *object, uint64_t change)
+{
+    uint64_t before = atomic_fetch_add_explicit(&object->counts, change, memory_order_acq_rel);
+    CHECK(before & REFERENCES_MASK);
+    return ((before + change) & REFERENCES_MASK) == 0;
+}
+
+static void add_counts_or_free(struct cache_store *store, struct cache_object *object,
+                               uint64_t change)
+{
+    if (!add_counts(object, change))
+        return;
+    struct cache_shard *shard = shard_of_object(store, object);
+    shard_lock(shard);
+    object_free(shard, object);
+    shard_unlock(shard);
+}
+
+static void return_slot(struct cache_thread *thread, struct held_object *held)
+{
+    uint64_t change = held->hits * ONE_HIT + held->references - 1;
+    if (change != 0)
+        add_counts_or_free(thread->store, held->object, change);
+    held->object = NULL;
+}
+
+// A wrong guess only costs a shared write.
+static bool is_successor(const struct cache_object *object, const struct cache_object *held)
+{
+    return object->hash == held->hash &&
+           span_equal(cache_object_variant(object), cache_object_variant(held));
+}
+
 static void hold(struct cache_thread *thread, struct cache_object *object)
 {
     struct held_object *held = &thread->held[held_slot(object)];
@@ -56,6 +90,11 @@ static void hold(struct cache_thread *thread, struct cache_object *object)
         return;
     }
     atomic_fetch_add_explicit(&object->counts, ONE_HIT + 1, memory_order_relaxed);
+    // A replaced object gets no more hits, so it must not occupy the slot until the next flush.
+    if (held->object && is_successor(object, held->object)) {
+        thread->kept_bits &= ~(UINT64_C(1) << held_slot(object));
+        return_slot(thread, held);
+    }
     if (!held->object) {
         *held = (struct held_object){.object = object, .references = 1};
         thread->held_bits |= UINT64_C(1) << held_slot(object);
@@ -131,25 +170,6 @@ void cache_object_acquire_local(struct cache_thread *thread, struct cache_object
         cache_object_acquire(object);
 }
 
-// Adds `change`, which may be negative. Returns true if no reference is left.
-static bool add_counts(struct cache_object *object, uint64_t change)
-{
-    uint64_t before = atomic_fetch_add_explicit(&object->counts, change, memory_order_acq_rel);
-    CHECK(before & REFERENCES_MASK);
-    return ((before + change) & REFERENCES_MASK) == 0;
-}
-
-static void add_counts_or_free(struct cache_store *store, struct cache_object *object,
-                               uint64_t change)
-{
-    if (!add_counts(object, change))
-        return;
-    struct cache_shard *shard = shard_of_object(store, object);
-    shard_lock(shard);
-    object_free(shard, object);
-    shard_unlock(shard);
-}
-
 void cache_object_release(struct cache_thread *thread, struct cache_object *object)
 {
     if (!object)
@@ -165,14 +185,6 @@ void object_release_locked(struct cache_shard *shard, struct cache_object *objec
 {
     if (add_counts(object, (uint64_t)-1))
         object_free(shard, object);
-}
-
-static void return_slot(struct cache_thread *thread, struct held_object *held)
-{
-    uint64_t change = held->hits * ONE_HIT + held->references - 1;
-    if (change != 0)
-        add_counts_or_free(thread->store, held->object, change);
-    held->object = NULL;
 }
 
 static bool keep_if_hot(struct cache_thread *thread, const struct cache_object *object)

@@ -165,6 +165,41 @@ static void hits_do_not_write_to_a_hot_object(void **state)
     cache_object_release(rig.b, object);
 }
 
+static void make_hot(const char *variant, uint64_t version)
+{
+    rig_put(&(struct response){.key = KEY, .variant = variant, .version = version, .size = 100000});
+    for (int i = 0; i < 100; i++)
+        assert_int_equal(rig_find(KEY, variant), version);
+}
+
+static bool a_hit_writes(const char *variant)
+{
+    struct cache_object *object = rig_lookup(KEY, variant);
+    uint64_t counts = object->counts;
+    rig_find(KEY, variant);
+    bool has_written = object->counts != counts;
+    cache_object_release(rig.b, object);
+    return has_written;
+}
+
+static void a_replaced_hot_object_gives_way_to_its_successor(void **state)
+{
+    make_hot(NULL, 1);
+    struct cache_object *old = rig_lookup(KEY, NULL);
+    make_hot(NULL, 2);
+    assert_false(a_hit_writes(NULL));
+    assert_int_equal(rig_read(old, 1, 0, 100000), CACHE_READ_END);
+    cache_object_release(rig.b, old);
+}
+
+static void a_hot_object_does_not_give_way_to_another_variant(void **state)
+{
+    make_hot("gzip", 1);
+    make_hot("br", 2);
+    assert_true(a_hit_writes("br"));
+    assert_false(a_hit_writes("gzip"));
+}
+
 // Stores a range of a body of 100000 bytes, and returns the combined object.
 static struct cache_object *add_range(uint64_t first, uint64_t end, uint64_t size_max)
 {
@@ -296,6 +331,8 @@ int main(void)
         RIG_TEST(a_new_head_does_not_bring_back_a_replaced_body),
         RIG_TEST(a_removed_object_lives_until_its_last_reference),
         RIG_TEST(hits_do_not_write_to_a_hot_object),
+        RIG_TEST(a_replaced_hot_object_gives_way_to_its_successor),
+        RIG_TEST(a_hot_object_does_not_give_way_to_another_variant),
         RIG_TEST(ranges_combine_into_the_whole_body),
         RIG_TEST(a_partial_object_drops_its_furthest_ranges_at_a_limit),
         RIG_TEST(concurrent_ranges_accumulate),
