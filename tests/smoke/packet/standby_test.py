@@ -136,6 +136,8 @@ class Standby(harness.SharedLabTest):
         self.node.process.kill()
         self.node.start()
         self.assertEqual({"s2"}, self.servers())
+        self.report()  # the kill may have come before the last results were saved
+        self.assertEqual({"s2"}, self.servers())
         self.node.ctl("drain", "web4", "s2")
         self.node.ctl("undrain", "web4", "s2")
         self.assertEqual({"s1"}, self.servers())
