@@ -1,5 +1,6 @@
 """The loads of the stream plane's listeners and protocols."""
 
+import collections
 import contextlib
 import http.client
 import re
@@ -81,16 +82,19 @@ class Tickets(Load):
 
     def prepare(self):
         self.context = ssl.create_default_context(cafile=self.scene.authority.file)
-        self.session = None
+        self.sessions = collections.deque(maxlen=8)
 
     def step(self):
-        with self.context.wrap_socket(connect(SECURE), server_hostname=HOST,
-                                      session=self.session) as client:
+        """Python 3.13 invalidates the session of a connection that is cut. The next step then
+        resumes an older one."""
+        connection = connect(SECURE)
+        session = self.sessions.pop() if self.sessions else None
+        with self.context.wrap_socket(connection, server_hostname=HOST, session=session) as client:
             client.sendall(b"GET /accepts HTTP/1.0\r\n\r\n")
             if b" 204 " not in client.recv(1000):
                 raise ConnectionError("no response")
-            is_first, self.session = not self.session, client.session
-            return is_first or client.session_reused
+            self.sessions.extend(filter(None, (session, client.session)))
+            return not session or client.session_reused
 
 
 class Http2(Load):
