@@ -14,12 +14,9 @@ from servers import IPERF_PORT, Nginx, sample_file, start_echo, start_iperf
 DOWNLOADS = 4
 FILE_BYTES = 3_000_000
 IPERF_BYTES = 8_000_000
-# What iperf3 says while its server ends the run before, and then opens its port anew.
-UNREADY = ("the server is busy running a test. try again later",
-           "unable to connect to server: Connection reset by peer",
-           "unable to connect to server: Connection refused")
-# The same, if the connection was in the backlog of the port that the server closed.
-RESET_IN_BACKLOG = "unable to receive control message: Connection reset by peer"
+# How iperf3's error ends while its server finishes the previous run and reopens its port. The
+# words before these differ between versions.
+UNREADY = ("try again later", ": Connection reset by peer", ": Connection refused")
 
 
 class Forwarding(harness.SharedLabTest):
@@ -57,9 +54,8 @@ class Forwarding(harness.SharedLabTest):
                 str(IPERF_BYTES), *options, check=False).stdout
             report = json.loads(said)
             if "error" in report:
-                never_began = report["error"] == RESET_IN_BACKLOG and \
-                    not report["start"]["connected"]
-                self.assertTrue(never_began or report["error"].startswith(UNREADY), said)
+                self.assertFalse(report["start"]["connected"], said)
+                self.assertTrue(report["error"].endswith(UNREADY), said)
                 return None
             return report["end"]
         return wait_until(end, 10, "a run of iperf3")
