@@ -239,6 +239,16 @@ static bool wait_once(struct daemon *daemon, uint64_t now_ns)
     return signal.ssi_signo == SIGTERM || signal.ssi_signo == SIGINT;
 }
 
+// The next request on an idle connection must not reach an address that a server has left.
+static void follow_servers(struct daemon *daemon, uint64_t now_ns)
+{
+    struct pollfd answers = daemon_discovery_watch(daemon);
+    if (poll(&answers, 1, 0) > 0)
+        daemon_discovery_wake(daemon);
+    daemon_discovery_turn(daemon, now_ns);
+    streams_follow_servers(daemon->streams, now_ns);
+}
+
 void services_drain(struct daemon *daemon)
 {
     uint64_t began_ns = clock_monotonic_ns(), limit_ns = daemon->config->stream.drain_timeout_ns;
@@ -255,6 +265,7 @@ void services_drain(struct daemon *daemon)
             streams_set_node_drained(daemon->streams, true);
             keeps_idle = false;
         }
+        follow_servers(daemon, now_ns);
         daemon->announce.stopping = wait_once(daemon, now_ns);
     }
     retired_stop(daemon);

@@ -129,7 +129,7 @@ static enum error start_failover(struct daemon *daemon, const struct takeover *t
 
 static int save_discovery(struct daemon *daemon, struct upgrade_state *state)
 {
-    daemon->discovery.is_unsaved |= discovery_fd(daemon->discovery.sources) >= 0; // for the delays
+    daemon_discovery_mark_unsaved(daemon); // for the delays
     daemon_discovery_save(daemon);
     return 0;
 }

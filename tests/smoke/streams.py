@@ -65,10 +65,11 @@ def has_ended(pid):
 
 
 @contextlib.contextmanager
-def upgraded(plane):
+def upgraded(plane, while_both_run=lambda: None):
     """Replaces the process, and ends the new one afterwards."""
     successor = plane.ask("upgrade", "--timeout", "3m")["pid"]
     try:
+        while_both_run()
         assert plane.process.wait(60) == 0
         yield
     finally:

@@ -388,7 +388,8 @@ static void keep_error(struct daemon *daemon, const struct ipc_reply *reply)
 
 bool daemon_is_changing(const struct daemon *daemon)
 {
-    return daemon->precompile.running || daemon->discovery.is_awaited || upgrade_is_active(daemon);
+    return daemon->precompile.running || daemon->discovery.request == DISCOVERY_REQUEST_WAITS ||
+           upgrade_is_active(daemon);
 }
 
 void daemon_reload(void *context, const json_t *arguments, struct ipc_reply *reply)

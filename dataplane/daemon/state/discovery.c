@@ -32,6 +32,12 @@ static void path_of(const struct daemon *daemon, char path[static PATH_MAX])
         daemon_state_path(daemon, ".discovered", path);
 }
 
+void daemon_discovery_mark_unsaved(struct daemon *daemon)
+{
+    const bool has_sources = discovery_fd(daemon->discovery.sources) >= 0;
+    daemon->discovery.is_unsaved |= has_sources;
+}
+
 // It does not wait for the disk, as state_file_store() would.
 void daemon_discovery_save(struct daemon *daemon)
 {
@@ -138,7 +144,7 @@ static bool update_with_drains(struct daemon *daemon, uint64_t now_ns)
     context->drained = NULL;
     context->drained_count = 0;
     free(drained);
-    if (has_changed)
+    if (has_changed && !upgrade_is_active(daemon)) // the successor keeps the records
         drains_reapply(daemon);
     return has_changed;
 }
@@ -149,7 +155,8 @@ uint64_t daemon_discovery_turn(struct daemon *daemon, uint64_t now_ns)
     if (now_ns < discovery->due_ns && !discovery_is_reading(discovery->sources))
         return discovery->due_ns;
     uint64_t due_ns = discovery_turn(discovery->sources, now_ns);
-    if (upgrade_is_active(daemon)) // the successor has taken the servers, and may have the ports
+    // The successor has taken the servers, and may have the ports.
+    if (upgrade_is_active(daemon) && daemon->upgrade.phase != UPGRADE_DONE)
         discovery->retry_ns = now_ns + (NANOSECONDS_PER_SECOND / 10);
     if (now_ns >= discovery->retry_ns && update_with_drains(daemon, now_ns))
         due_ns = now_ns; // for the services that follow the servers
@@ -161,7 +168,7 @@ uint64_t daemon_discovery_turn(struct daemon *daemon, uint64_t now_ns)
         due_ns = min_u64(due_ns, discovery->save_ns);
     if (discovery->retry_ns)
         due_ns = min_u64(due_ns, discovery->retry_ns);
-    if (discovery->is_awaited) {
+    if (discovery->request == DISCOVERY_REQUEST_WAITS) {
         const uint64_t since_ns = discovery_awaited_since_ns(discovery->sources);
         due_ns = min_u64(due_ns, since_ns ? since_ns + RELOAD_WAIT_NS : now_ns);
     }
@@ -195,11 +202,11 @@ bool daemon_discovery_prepare(struct daemon *daemon, struct config *next, bool i
     struct discovery *sources = daemon->discovery.sources;
     const uint64_t now_ns = clock_monotonic_ns();
     enum error error = discovery_watch(sources, daemon->config, next, now_ns);
-    if (!daemon->discovery.has_waited)
+    if (daemon->discovery.request == DISCOVERY_REQUEST_NONE)
         discovery_reread(sources);
     daemon_discovery_wake(daemon);
     reply->postponed = !error && must_wait(daemon, now_ns);
-    daemon->discovery.is_awaited = daemon->discovery.has_waited = reply->postponed;
+    daemon->discovery.request = reply->postponed ? DISCOVERY_REQUEST_WAITS : DISCOVERY_REQUEST_NONE;
     if (reply->postponed)
         return false;
     if (inherits)
@@ -212,9 +219,9 @@ bool daemon_discovery_prepare(struct daemon *daemon, struct config *next, bool i
 
 bool daemon_discovery_poll(struct daemon *daemon, uint64_t now_ns)
 {
-    if (!daemon->discovery.is_awaited || must_wait(daemon, now_ns))
+    if (daemon->discovery.request != DISCOVERY_REQUEST_WAITS || must_wait(daemon, now_ns))
         return false;
-    daemon->discovery.is_awaited = false;
+    daemon->discovery.request = DISCOVERY_REQUEST_RESUMES;
     return true;
 }
 
@@ -239,7 +246,7 @@ bool daemon_discovery_check(const struct daemon *daemon, const struct config *ne
 void daemon_discovery_settle(struct daemon *daemon)
 {
     struct daemon_discovery *discovery = &daemon->discovery;
-    discovery->is_unsaved |= discovery_fd(discovery->sources) >= 0;
+    daemon_discovery_mark_unsaved(daemon);
     // It cannot fail, because all of these sources are there.
     (void)discovery_watch(discovery->sources, daemon->config, NULL, clock_monotonic_ns());
     daemon_discovery_wake(daemon);

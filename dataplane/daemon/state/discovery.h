@@ -13,6 +13,13 @@
 struct daemon;
 struct takeover;
 
+// The state of a request that is postponed for the first answer of a source.
+enum discovery_request {
+    DISCOVERY_REQUEST_NONE,
+    DISCOVERY_REQUEST_WAITS,
+    DISCOVERY_REQUEST_RESUMES,
+};
+
 struct daemon_discovery {
     struct discovery *sources; // owned
     uint64_t version;          // changes with the servers in the running configuration
@@ -20,8 +27,7 @@ struct daemon_discovery {
     uint64_t retry_ns;         // after a change that has failed
     uint64_t save_ns;          // the earliest time of the next write
     bool is_unsaved;
-    bool is_awaited; // a request is postponed for the first answer of a source
-    bool has_waited; // until that request continues
+    enum discovery_request request;
 };
 
 // Writes the path of the state file if that is in a directory that survives a reboot.
@@ -36,6 +42,7 @@ enum error daemon_discovery_start(struct daemon *daemon, const struct takeover *
 uint64_t daemon_discovery_turn(struct daemon *daemon, uint64_t now_ns);
 struct pollfd daemon_discovery_watch(const struct daemon *daemon);
 void daemon_discovery_wake(struct daemon *daemon);
+void daemon_discovery_mark_unsaved(struct daemon *daemon); // unless there is no source
 void daemon_discovery_save(struct daemon *daemon);
 void daemon_discovery_stop(struct daemon *daemon);
 

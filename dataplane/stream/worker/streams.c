@@ -535,18 +535,22 @@ int streams_fd(const struct streams *streams)
     return streams_find_stalled(streams) ? -1 : names_fd(streams->names);
 }
 
-uint64_t streams_turn(struct streams *streams, uint64_t now_ns)
+uint64_t streams_follow_servers(struct streams *streams, uint64_t now_ns)
 {
-    uint64_t due_ns = announce_bans(streams, now_ns);
-    due_ns = min_u64(due_ns, streams_keep_cache(streams, now_ns));
-    due_ns = min_u64(due_ns, filter_services_turn(streams, now_ns));
     if (now_ns >= streams->states_due_ns) {
         streams->states_due_ns = now_ns + NANOSECONDS_PER_SECOND;
         streams_publish_states(streams);
         ledger_sweep(streams->ledger);
     }
-    due_ns = min_u64(due_ns, streams->states_due_ns);
-    return min_u64(due_ns, streams_follow_names(streams, now_ns));
+    return min_u64(streams->states_due_ns, streams_follow_names(streams, now_ns));
+}
+
+uint64_t streams_turn(struct streams *streams, uint64_t now_ns)
+{
+    uint64_t due_ns = announce_bans(streams, now_ns);
+    due_ns = min_u64(due_ns, streams_keep_cache(streams, now_ns));
+    due_ns = min_u64(due_ns, filter_services_turn(streams, now_ns));
+    return min_u64(due_ns, streams_follow_servers(streams, now_ns));
 }
 
 void streams_set_revision(struct streams *streams, uint64_t revision)
