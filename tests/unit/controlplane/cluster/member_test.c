@@ -1,4 +1,5 @@
 // Whole members in one process: real journals, sockets and TLS.
+#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -247,15 +248,26 @@ static void who_is_of_another_cluster_is_told_so(void **state)
 }
 
 // Who joins waits for the others' answer, so it is a process of its own. It ends while it knows
-// nothing of the others yet, and must not begin without them.
-static pid_t begin_to_join(struct seat *seat, const char *token)
+// nothing of the others yet, and must not begin without them. It starts this program again, because
+// a fork could inherit a lock from the thread that encodes a snapshot.
+static pid_t begin_to_join(struct seat *seat, char *token)
 {
-    pid_t child = fork();
-    if (child != 0)
-        return child;
+    char *arguments[] = {"tests",       "member",         seat->folder, seat->name,
+                         seat->address, seats[0].address, token,        NULL};
+    pid_t child;
+    assert_int_equal(posix_spawn(&child, "/proc/self/exe", NULL, NULL, arguments, environ), 0);
+    return child;
+}
+
+static _Noreturn void join_and_exit(char **arguments)
+{
     const struct transport_options sizes = {.connections = 16, .memory_bytes = 4U << 20};
+    strcpy(seats[1].folder, arguments[0]);
+    strcpy(seats[1].name, arguments[1]);
+    strcpy(seats[1].address, arguments[2]);
+    strcpy(seats[0].address, arguments[3]);
     _exit(transport_create(&sizes, &transport, why) != ERROR_NONE ||
-          try_to_start(seat, token) != ERROR_NONE);
+          try_to_start(&seats[1], arguments[4]) != ERROR_NONE);
 }
 
 static bool has_joined(pid_t child)
@@ -746,8 +758,10 @@ static void a_node_stops_at_an_unknown_command_but_proposes_none(void **state)
     assert_int_equal(seat->count, count);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
+    if (argc == 6)
+        join_and_exit(argv + 1);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_member_is_a_cluster),
         cmocka_unit_test(who_is_alone_may_take_another_name),
