@@ -1,5 +1,7 @@
 #include "bench/pktgen/expect.h"
 
+#include "base/bytes/escape.h"
+#include "base/number.h"
 #include "base/wire/gue.h"
 #include "bench/pktgen/handshakes.h"
 #include "dataplane/packet/wire/wire_priv.h"
@@ -153,6 +155,8 @@ void expect_frame(const struct expectation *expectation, const struct receiver *
         return;
     const char *wrong = compare(expectation, frame.data, &packet, &original);
     damage->checked++;
-    if (wrong && damage->damaged++ == 0)
+    if (wrong && damage->damaged++ == 0) {
         damage->first = wrong;
+        escape_hex(frame.data, min_u64(frame.size, DAMAGE_BYTES_MAX), damage->first_frame);
+    }
 }

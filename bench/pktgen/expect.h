@@ -24,9 +24,12 @@ struct expectation {
     const uint8_t *source_mac;      // borrowed; NULL: unknown
 };
 
+#define DAMAGE_BYTES_MAX 128U // enough for the headers in any tunnel
+
 struct damage {
     uint64_t checked, damaged; // frames
     const char *first;         // the wrong part of the first damaged frame; static
+    char first_frame[(2 * DAMAGE_BYTES_MAX) + 1]; // the beginning of that frame, in hexadecimal
 };
 
 // Counts the frame in `damage`, if it belongs to the receiver's trial.

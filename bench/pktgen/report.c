@@ -136,6 +136,8 @@ static void write_damage(FILE *out, const struct damage *damage)
         fprintf(out, "checked %" PRIu64 " frames, damaged %" PRIu64 "%s%s\n", damage->checked,
                 damage->damaged, damage->first ? ", the first in its " : "",
                 damage->first ? damage->first : "");
+    if (damage && damage->first)
+        fprintf(out, "first damaged frame: %s\n", damage->first_frame);
 }
 
 static const char *icmp_error_name(const struct icmp_errors *errors)
@@ -278,9 +280,10 @@ void report_write_json(FILE *out, const struct report *report)
     fputc('"', out);
     if (report->damage)
         fprintf(out,
-                ", \"checked\": %" PRIu64 ", \"damaged\": %" PRIu64 ", \"first_damage\": \"%s\"",
+                ", \"checked\": %" PRIu64 ", \"damaged\": %" PRIu64 ", \"first_damage\": \"%s\""
+                ", \"first_damaged_frame\": \"%s\"",
                 report->damage->checked, report->damage->damaged,
-                report->damage->first ? report->damage->first : "");
+                report->damage->first ? report->damage->first : "", report->damage->first_frame);
     write_histogram(out, report);
     if (report->search)
         fprintf(out,

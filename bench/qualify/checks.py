@@ -52,7 +52,8 @@ class Checks:
         result = self.rig.generate(service, *options, seconds=seconds)
         if result["damaged"]:
             raise Fault(f"{result['damaged']} of {result['checked']} checked frames were damaged, "
-                        f"the first in its {result['first_damage']}",
+                        f"the first in its {result['first_damage']}. It begins with "
+                        f"{result['first_damaged_frame']}",
                         "A NIC, its driver or a device between the ports changes frames. Update "
                         "the firmware, and swap the ports to find the faulty one.")
         # Several queues may reorder the packets of different flows.

@@ -51,7 +51,8 @@ SERVICES = {mode: Service(mode, "tcp", profile="handshakes") if mode.endswith("n
     "segments": Service("nat", "tcp", profile="segments", is_one_flow=True),
     "fragments": Service("nat", "udp", profile="fragments"),
 }
-SERVICE_PORTS = {name: 8000 + index for index, name in enumerate(SERVICES)}
+# Below the ports of the generator's clients, so that a port identifies a service.
+SERVICE_PORTS = {name: 900 + index for index, name in enumerate(SERVICES)}
 
 
 class Setup(NamedTuple):

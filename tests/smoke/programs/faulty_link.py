@@ -13,16 +13,18 @@ ETH_P_ALL, SIOCGIFFLAGS, IFF_RUNNING = 3, 0x8913, 0x40
 IPV4, IPV6, ARP, ARP_REQUEST = b"\x08\x00", b"\x86\xdd", b"\x08\x06", 1
 SERVER = socket.inet_aton("198.18.0.20")
 # The offset and number of the port that selects a frame, and the byte to damage.
-DAMAGE = {"nat": (34, 8000, 29),  # the source address of a reply
-          "static-nat": (36, 8001, 50), "fullnat": (36, 8002, 5), "direct": (36, 8003, 700),
-          "ipip": (56, 8004, 44), "gre": (60, 8005, 35), "gue": (68, 8006, 66),
-          "throughput": (36, 8009, 40)}
+DAMAGE = {"nat": (34, 900, 29),  # the source address of a reply
+          "static-nat": (36, 901, 50), "fullnat": (36, 902, 5), "direct": (36, 903, 700),
+          "ipip": (56, 904, 44), "gre": (60, 905, 35), "gue": (68, 906, 66),
+          "throughput": (36, 909, 40)}
 faults = set(sys.argv[3:])
 held, trials = [], set()
 
 
 def has_port(frame, offset, port):
-    return frame[12:14] == IPV4 and frame[offset:offset + 2] == struct.pack("!H", port)
+    is_outer = offset < 38  # in a tunnel, the inner IP header is there
+    return (frame[12:14] == IPV4 and frame[offset:offset + 2] == struct.pack("!H", port) and
+            (not is_outer or frame[23] in (socket.IPPROTO_TCP, socket.IPPROTO_UDP)))
 
 
 def has_carrier():
@@ -38,10 +40,10 @@ def is_in_first_trial(frame):
 
 def alter(frame, from_weir):
     """Returns the frames to send."""
-    if "order" in faults and from_weir and has_port(frame, 36, 8011):
+    if "order" in faults and from_weir and has_port(frame, 36, 911):
         held.append(frame)
         return [] if len(frame) == 1514 else [held.pop() for _ in held[:]]
-    if "segments" in faults and has_port(frame, 36, 8012):
+    if "segments" in faults and has_port(frame, 36, 912):
         return []
     if "fragments" in faults and frame[12:14] == IPV4 and frame[21]:  # all but the first
         return []
@@ -52,7 +54,7 @@ def alter(frame, from_weir):
         return [frame] * (2 if "cable" in faults else 1)
     if "steering" in faults and frame[12:14] == IPV6 and frame[0] & 1:
         return []
-    if "spread" in faults and has_port(frame, 36, 8003):
+    if "spread" in faults and has_port(frame, 36, 903):
         # Weir sees a single source port. The way back undoes the swap.
         frame[34:36], frame[42:44] = frame[42:44], frame[34:36]
     for offset, port, byte in (DAMAGE[name] for name in faults & DAMAGE.keys()):

@@ -1,6 +1,7 @@
 // The expected frames come from the tests' own frame builder.
 #include "bench/pktgen/expect.h"
 
+#include "base/bytes/hex.h"
 #include "tests/packet/frame.h"
 #include "tests/test.h"
 
@@ -64,6 +65,10 @@ static bool passes(const struct expectation *expectation, const struct frame *fr
     static const struct receiver receiver = {.trial = 1, .sent = 1};
     struct damage damage = {.checked = 0};
     expect_frame(expectation, &receiver, span_of(frame->bytes, frame->size), &damage);
+    if (damage.damaged > 0)
+        assert_int_equal(hex_value((uint8_t)damage.first_frame[1]), frame->bytes[0] & 15);
+    else
+        assert_string_equal(damage.first_frame, "");
     return damage.checked == 1 && damage.damaged == 0;
 }
 
