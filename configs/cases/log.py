@@ -3,8 +3,16 @@
 from typing import Any
 
 import confluent_kafka  # type: ignore[import]
+import confluent_kafka.admin  # type: ignore[import]
 
 RECONNECT = {"reconnect.backoff.max.ms": 500}  # librdkafka's default is 10 s
+
+
+def create_topic(broker: str, name: str, settings: dict[str, object]) -> None:
+    """Creates a topic of one partition, with settings that weirctl has no option for."""
+    admin = confluent_kafka.admin.AdminClient({"bootstrap.servers": broker, "log_level": 3})
+    topic = confluent_kafka.admin.NewTopic(name, 1, 1, config=settings)
+    admin.create_topics([topic])[name].result()
 
 
 def producer(broker: str, settings: dict[str, object] | None = None) -> Any:

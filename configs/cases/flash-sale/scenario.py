@@ -15,6 +15,7 @@ from configs.cases import log
 FRONT, BROKER, SHOP, STOCK = 8080, 9092, 9001, 9002
 RATE, BURST, ORDERS_PER_USER = 200, 10, 5  # as in weir.yaml
 CLIENTS = 8
+BATCH_BYTES = 8192  # the most that the topic accepts
 
 
 @dataclass(order=True)
@@ -39,7 +40,8 @@ class Sale:
             f"{buyer.name}:{hashlib.sha256(buyer.key.encode()).hexdigest()}\n"
             for buyer in self.buyers), encoding="ascii")
         self.weir = stage.weir()
-        self.weir.ctl("topic", "create", "orders", "--retention", "forever")
+        log.create_topic(stage.address(BROKER), "orders",
+                         {"retention.ms": -1, "max.message.bytes": BATCH_BYTES})
         self.shop = stage.app("shop", stage.address(BROKER), stage.address(SHOP), self.items)
         stage.app("stock", stage.address(BROKER), stage.address(STOCK), self.items)
         self.todo: queue.PriorityQueue[Buyer] = queue.PriorityQueue()
@@ -141,6 +143,15 @@ class Sale:
                      f"{(self.shop.cpu_us() - cpu_us) / (len(self.buyers) - before):.0f} us")
         stage.figure("p99 of an order", f"{percentile(self.orders_ms, 99):.1f} ms")
 
+    def refuse(self) -> None:
+        stage = self.stage
+        stage.step("Failure: the log refuses an order that is too large")
+        status = stage.request(SHOP, "PUT", "/order", None,
+                               {"Remote-User": "x" * 2 * BATCH_BYTES}).status
+        stage.check("a refused order is not acknowledged", status == 503, f"status {status}",
+                    "Delivery reports. A report can have an error, and then the log does not have "
+                    "the order.")
+
     def logged_orders(self) -> list[str]:
         end: int = self.weir.ctl("topic", "show", "orders")["partitions"][0]["next_offset"]
         users: list[str] = []
@@ -192,4 +203,5 @@ def run(stage: Stage) -> None:
     sale = Sale(stage)
     sale.arrive()
     sale.crash()
+    sale.refuse()
     sale.audit()

@@ -91,6 +91,11 @@ class Cases(Grading):
             'reply["from"] == state and', 'reply["from"] in STEPS and',
             "a repeated reply of an earlier step moves no order", "Stale replies"))
 
+    def test_a_shop_that_ignores_a_failed_delivery_fails(self):
+        self.mistake_is_named("flash-sale", Mistake(
+            "delivery.put(error)", "delivery.put(None)", "a refused order is not acknowledged",
+            "Delivery reports"))
+
     def test_a_cart_that_takes_an_empty_list_for_no_response_fails(self):
         self.mistake_is_named("shopping-cart", Mistake(
             "key, [])) is not None}", "key, []))}", "every write is accepted", "Responses"))
