@@ -1,5 +1,7 @@
 # Entry points. meson does the work; `make help` lists the targets.
 BUILD = build
+SET_UP_PROGRAMS = test -e $(BUILD)/build.ninja || \
+	meson setup -Dtests=disabled -Dbench=disabled $(BUILD)
 SET_UP_BENCH = test -e build-bench/build.ninja || \
 	meson setup --buildtype=release -Db_ndebug=true build-bench
 # `make run` may have configured the directory without tests.
@@ -42,7 +44,7 @@ help:
 
 run:
 	@tools/install-packages run
-	@test -e $(BUILD)/build.ninja || meson setup -Dtests=disabled -Dbench=disabled $(BUILD)
+	@$(SET_UP_PROGRAMS)
 	@ninja -C $(BUILD) programs
 	@tools/demo $(BUILD)
 
@@ -104,10 +106,10 @@ ifeq ($(NAME),)
 else
 	@bench/exercise --check '$(NAME)'
 	@tools/install-packages exercise
-	@$(SET_UP_BENCH)
-	@ninja -C build-bench programs bench/pktgen/weir-pktgen bench/macro/log-clients \
+	@$(SET_UP_TESTS)
+	@ninja -C $(BUILD) programs bench/pktgen/weir-pktgen bench/macro/log-clients \
 		bench/macro/http3/http3-load tests/controlplane/check-history
-	@bench/exercise '$(NAME)' '$(VALUES)'
+	@bench/exercise '$(NAME)' '$(VALUES)' --build $(BUILD)
 endif
 
 # The student's file as one word of the shell. Some shells leave a ~ after = as it is.
@@ -121,9 +123,9 @@ else ifneq ($(and $(APP),$(shell test -e $(APP_FILE) || echo new)),)
 else
 	@bench/case --check '$(NAME)' $(if $(APP),--app $(APP_FILE))
 	@tools/install-packages case
-	@$(SET_UP_BENCH)
-	@ninja -C build-bench programs
-	@bench/case '$(NAME)' $(if $(APP),--app $(APP_FILE)) $(ARGS)
+	@$(SET_UP_PROGRAMS)
+	@ninja -C $(BUILD) programs
+	@bench/case '$(NAME)' $(if $(APP),--app $(APP_FILE)) --build $(BUILD) $(ARGS)
 endif
 
 deb:

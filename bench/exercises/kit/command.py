@@ -137,8 +137,8 @@ def read_arguments(description: str) -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=description)
     parser.add_argument("name", nargs="?", help="the exercise")
     parser.add_argument("values", nargs="*", help="values of its setting (default: its own)")
-    parser.add_argument("--build", type=Path, default=ROOT / "build-bench",
-                        help="an optimized build (build-bench)")
+    parser.add_argument("--build", type=Path, default=ROOT / "build",
+                        help="an optimized build (build)")
     parser.add_argument("--json", action="store_true", help="print the medians as JSON")
     parser.add_argument("--runs", type=int, choices=range(1, 16), metavar="N",
                         help=f"runs of each value ({RUNS}, or 1 with --short)")
