@@ -115,7 +115,7 @@ PRODUCERS = {name + "-tls" * tls + "-fsync" * fsync: label + ", TLS" * tls + ", 
 CONSUMERS = {"tail": "Large batches and a consumer at the tail",
              "catch-up": "Consumer that catches up from disk",
              "catch-up-tls": "Consumer that catches up from disk, TLS"}
-KAFKA_HEADLINE = "Log records in batches of 256 KiB, without fsync, ms of CPU per GB"
+KAFKA_HEADLINE = "Log records at 50 MB/s in batches of 256 KiB, without fsync, ms of CPU per GB"
 SITES = [site("10 % new flows", "tenth_new"), site("All new flows", "new")]
 FORWARDING = [("DSR", "direct", 1024), ("IPIP", "ipip", 1024), ("GRE", "gre", 1024),
               ("GUE", "gue", 1024), ("Static NAT", "static_nat", 1024), ("NAT", "nat", 512),
@@ -174,11 +174,13 @@ SECTIONS = {
         Step(HTTP + " --loads=waiting --rest=15"),
     ], {"Load": [
         cpu("Site, 2 KB of JSON", "shop-json", *PROXIES,
-            headline="Request to a site with HTTP/2, TLS, 50 routes, a log and a rate limit"),
+            headline="Request to a site with HTTP/2, TLS, 50 routes, a log and a rate limit, "
+                     "64 at a time"),
         cpu("Site, 30 KB in gzip", "shop-gzip", *PROXIES),
         Row("Size of that gzip response", "KB", "body_bytes", beside("http_shop-gzip", *PROXIES),
             1000),
-        cpu("Full ECDSA handshake", "handshake", *PROXIES, headline="Full TLS handshake"),
+        cpu("Full ECDSA handshake", "handshake", *PROXIES,
+            headline="Full TLS handshake with ECDSA, 4 at a time"),
         cpu("File of 1 MiB", "file-1m", "nginx"),
         cpu("FastCGI", "fastcgi", "nginx"),
         cpu("WAF, browser's GET", "waf-get", "nginx"),
@@ -205,7 +207,7 @@ SECTIONS = {
         Step(CACHE + " --loads hit-1k hit-1m esi", 5),
         Step(CACHE + " --memory=16 --loads miss disk-64k"),
     ], {"Load": [
-        cpu("Hit of 1 KiB", "hit-1k", *CACHES, headline="Cache hit of 1 KiB"),
+        cpu("Hit of 1 KiB", "hit-1k", *CACHES, headline="Cache hit of 1 KiB, 64 at a time"),
         cpu("Hit of 1 MiB", "hit-1m", *CACHES),
         cpu("Miss of 1 KiB", "miss", *CACHES),
         cpu("ESI page", "esi", "Varnish"),
@@ -255,7 +257,7 @@ SECTIONS = {
         Step("macro/controlplane {build} {directory} --json={json} --rounds={rounds} --seconds=9"),
     ], {"Load": [
         Row("Writes, 64 clients", "per second", "rate", beside("controlplane_64-clients", "etcd"),
-            higher_is_better=True, headline="Replicated writes from 64 clients"),
+            higher_is_better=True, headline="Replicated writes of 256 bytes from 64 clients"),
         *(Row(f"{label}, {clients}", "ms", figure, beside(f"controlplane_{load}", "etcd"))
           for load, clients in WRITERS.items()
           for label, figure in (("Write p99", "plain_p99"), ("Slowest write", "max"))),
