@@ -1,9 +1,9 @@
 // As a template, the input has the same output however it is split. As a `src`, it cannot add a
 // header to the request of its fragment.
-#include "dataplane/stream/exchange/esi/parser/request.h"
+#include "dataplane/stream/body/esi/parser/request.h"
 #include "dataplane/stream/http/parse.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/unit/dataplane/stream/exchange/esi/parser/render.h"
+#include "tests/unit/dataplane/stream/body/esi/parser/render.h"
 
 static void check_template(struct span body)
 {

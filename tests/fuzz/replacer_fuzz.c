@@ -1,7 +1,7 @@
 // The replacer agrees with a naive model. The input is a byte of options, and then lines: strings
 // and their replacements in turn. The text follows an empty string.
 #include "tests/fuzz/fuzz.h"
-#include "tests/unit/dataplane/stream/exchange/replace/matcher/model.h"
+#include "tests/unit/dataplane/stream/body/replace/matcher/model.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

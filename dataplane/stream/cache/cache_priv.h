@@ -11,7 +11,7 @@
 #include "dataplane/stream/cache/cache.h"
 #include "dataplane/stream/cache/forecast.h"
 #include "dataplane/stream/cache/rules/cache_rules.h"
-#include "dataplane/stream/exchange/subrequest.h"
+#include "dataplane/stream/forward/subrequest.h"
 #include "dataplane/stream/http/signature.h"
 
 #define CACHE_MEMO_SLOTS 8192U

@@ -1,4 +1,4 @@
-http_cache_deps = [exchange_dep, cache_rules_dep, cache_dep, ipc_dep]
+http_cache_deps = [forward_dep, cache_rules_dep, cache_dep, ipc_dep]
 http_cache_lib = static_library('http_cache',
   'catch_up.c',
   'compressed.c',

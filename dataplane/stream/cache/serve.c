@@ -5,8 +5,8 @@
 #include "base/hash/crc32c.h"
 #include "base/transport/socket/splice.h"
 #include "dataplane/cache/splice.h"
+#include "dataplane/stream/body/filters.h"
 #include "dataplane/stream/cache/cache_priv.h"
-#include "dataplane/stream/exchange/body/filters.h"
 #include "dataplane/stream/http/conditional.h"
 #include "dataplane/stream/http1/trailers.h"
 

@@ -7,10 +7,10 @@
 #include "dataplane/resilience/deadline.h"
 #include "dataplane/stream/exchange/date.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
-#include "dataplane/stream/exchange/mirror.h"
 #include "dataplane/stream/filter/auth/identity_headers.h"
 #include "dataplane/stream/filter/compress.h"
 #include "dataplane/stream/filter/header_values.h"
+#include "dataplane/stream/forward/mirror.h"
 
 // A request without valid headers has no route, and gets the chain of its listener.
 static void ensure_chain(struct exchange *exchange)

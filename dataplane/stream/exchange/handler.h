@@ -8,7 +8,7 @@
 #pragma once
 
 #include "dataplane/stream/exchange/body/chain.h"
-#include "dataplane/stream/exchange/hops.h"
+#include "dataplane/stream/exchange/route/hops.h"
 
 struct handler {
     // Starts to handle the request. `handler_state` is not initialized. May end the exchange.

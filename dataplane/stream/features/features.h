@@ -2,9 +2,9 @@
 // Those headers include nothing of Weir, so every layer can include this one.
 #pragma once
 
+#include "dataplane/stream/body/esi/declarations.h"
+#include "dataplane/stream/body/replace/declarations.h"
 #include "dataplane/stream/compress/declarations.h"
-#include "dataplane/stream/exchange/esi/declarations.h"
-#include "dataplane/stream/exchange/replace/declarations.h"
 #include "dataplane/stream/filter/auth/declarations.h"
 #include "dataplane/stream/filter/rate_limit/declarations.h"
 #include "dataplane/stream/filter/tracing/declarations.h"

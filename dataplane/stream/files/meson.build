@@ -15,6 +15,6 @@ files_lib = static_library('files',
   'script.c',
   'targets.c',
   'types.c',
-  include_directories: root, dependencies: exchange_dep)
+  include_directories: root, dependencies: body_dep)
 files_dep = declare_dependency(
-  link_with: files_lib, include_directories: root, dependencies: exchange_dep)
+  link_with: files_lib, include_directories: root, dependencies: body_dep)

@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "dataplane/stream/exchange/body/filters.h"
+#include "dataplane/stream/body/filters.h"
 #include "dataplane/stream/exchange/date.h"
 #include "dataplane/stream/files/transfer_priv.h"
 #include "dataplane/stream/http/media_type.h"

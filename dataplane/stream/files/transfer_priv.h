@@ -2,7 +2,7 @@
 // and response.c sends the file, with body.c unless it is in memory.
 #pragma once
 
-#include "dataplane/stream/exchange/guards.h"
+#include "dataplane/stream/exchange/route/guards.h"
 #include "dataplane/stream/files/reader_priv.h"
 #include "dataplane/stream/http/conditional.h"
 

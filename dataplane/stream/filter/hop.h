@@ -1,4 +1,5 @@
-// A hop is one route whose guards a request must pass. exchange/hops.h runs the hops of a request.
+// A hop is one route whose guards a request must pass. exchange/route/hops.h runs the hops of a
+// request.
 #pragma once
 
 #include "base/config/model/model.h"

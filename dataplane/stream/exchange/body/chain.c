@@ -1,6 +1,6 @@
 #include <stdlib.h>
 
-#include "dataplane/stream/exchange/body/filters.h"
+#include "dataplane/stream/body/filters.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
 #include "dataplane/stream/http1/trailers.h"
 

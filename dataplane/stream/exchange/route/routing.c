@@ -1,0 +1,294 @@
+// Moves a request to its route, and starts that route's action once the hops have passed.
+
+#include "base/config/model/listeners.h"
+#include "base/log.h"
+#include "base/placement/placement.h"
+#include "dataplane/stream/exchange/exchange_priv.h"
+#include "dataplane/stream/exchange/route/guards.h"
+#include "dataplane/stream/filter/variables.h"
+#include "dataplane/stream/forward/mirror.h"
+
+// `variables` is the space for those of the result.
+static inline struct route_request route_request_of(struct http_stream *stream,
+                                                    const struct config_http_route *first,
+                                                    struct template_input *variables)
+{
+    if (stream->env->matcher)
+        *variables = http_stream_variables(stream);
+    return (struct route_request){
+        .variables = stream->env->matcher ? variables : NULL,
+        .message = &stream->request,
+        .listener = (uint32_t)(stream->listener - stream->env->config->listeners),
+        .first = first,
+        .client = &stream->client_address,
+        .original_path = stream->original_path,
+    };
+}
+
+void routing_match(struct router *router, struct http_stream *stream,
+                   const struct config_http_route *first, struct route_match *match)
+{
+    struct template_input variables;
+    const struct route_request request = route_request_of(stream, first, &variables);
+    router_find(router, &request, match);
+}
+
+void exchange_match(struct exchange *exchange, const struct config_http_route *first,
+                    struct route_match *match)
+{
+    routing_match(exchange->env->router, &exchange->stream, first, match);
+}
+
+struct span routing_hash_key(const struct http_stream *stream, enum config_hash_by by,
+                             const char *name)
+{
+    const struct http_message *request = &stream->request;
+    const struct http_field *field;
+    struct span cookie;
+    switch (by) {
+    case CONFIG_HASH_BY_ADDRESS:
+        break;
+    case CONFIG_HASH_BY_HEADER:
+        field = http_find_name(request, span_of_string(name), NULL);
+        if (field)
+            return http_value(request, field);
+        break;
+    case CONFIG_HASH_BY_COOKIE:
+        if (http_cookie(request, span_of_string(name), &cookie))
+            return cookie;
+        break;
+    case CONFIG_HASH_BY_PATH:
+        return http_path(request);
+    }
+    return span_of(stream->client_address.bytes, sizeof(stream->client_address.bytes));
+}
+
+uint32_t routing_backend(const struct http_stream *stream, const struct config_http_route *route)
+{
+    if (!route)
+        return stream->listener->backend;
+    return route->split_count > 0
+               ? placement_split(stream->env->config, route,
+                                 routing_hash_key(stream, route->hash_by, route->hash_name))
+               : route->backend;
+}
+
+// An include may have been injected into a page, so it reaches only internal routes that have
+// `esi`.
+static bool may_enter_internal(const struct http_stream *stream)
+{
+    return stream->original_request || config_route_is_named(stream->route) ||
+           (stream->is_fragment && stream->route->esi.enabled == CONFIG_ON);
+}
+
+// The overrides of an open route follow only a path that it has named itself. Otherwise they apply
+// only on an internal route, which no client can name.
+static uint8_t waived_on(const struct config_http_route *route, const struct route_entry *entry)
+{
+    bool is_named = !entry->is_expanded && !entry->is_listener_page;
+    return is_named || (route && route->internal == CONFIG_ON) ? entry->overrides : 0;
+}
+
+// A server may have acted on a rerouted request already, so only a further backend can refuse it.
+static bool needs_admission(const struct exchange *exchange)
+{
+    return exchange->handler && !exchange->env->observer &&
+           (exchange->stream.proxied || !hops_have_moved(exchange) ||
+            exchange->claim.kibibytes == 0);
+}
+
+static void choose_handler(struct exchange *exchange, const struct route_entry *entry)
+{
+    struct http_stream *stream = &exchange->stream;
+    const struct config_http_route *route = stream->route;
+    if (route && route->timeout_ns)
+        stream->deadline_ns = min_u64(stream->deadline_ns, entry->began_ns + route->timeout_ns);
+    bool lacks_named = !route && entry->first && config_route_is_named(entry->first);
+    exchange->backend = lacks_named ? CONFIG_NONE : routing_backend(stream, route);
+    stream->proxied = exchange->backend != CONFIG_NONE;
+    if (route)
+        exchange->handler = exchange->env->handlers[route->index];
+    else if (stream->proxied)
+        exchange->handler = exchange->env->handlers[stream->env->config->http_route_count];
+}
+
+static void log_unsafe_escape(const struct http_stream *stream)
+{
+    static struct log_limit limit = LOG_LIMIT(1, 600 * NANOSECONDS_PER_SECOND);
+    log_limited(
+        &limit, LOG_INFO, "request refused: its path has a malformed escape or a control character",
+        LOG_STRING("listener", stream->listener->name),
+        LOG_STRING("remedy", "correct the client, or list the character in allowed-escapes"));
+}
+
+// Fails the request's own hop if its route cannot take it at all.
+static void check_match(struct exchange *exchange, const struct route_match *match)
+{
+    const struct config_http_route *route = match->route;
+    // CONNECT reaches whatever the servers can reach, so a route must name the method.
+    if (exchange->stream.request.method == HTTP_CONNECT && (!route || route->method_count == 0)) {
+        hops_fail(exchange, REFUSAL_CONNECT);
+    } else if (match->refused) {
+        if (match->has_unsafe_escape && !exchange->env->observer)
+            log_unsafe_escape(&exchange->stream);
+        hops_fail(exchange, (enum refusal)HTTP_FAULT_TARGET);
+    } else if (route && route->internal == CONFIG_ON && !may_enter_internal(&exchange->stream)) {
+        hops_fail(exchange, REFUSAL_NO_ROUTE); // the client has chosen this path
+        hops_mark_refused(exchange);
+    } else if (match->misplaced_preflight) {
+        hops_fail(exchange, REFUSAL_CROSS_ORIGIN);
+    }
+}
+
+// Adds the hop of the request's route, and those of its other readings. Returns false if the first
+// cannot be added. Not inlined, so that its large frame is gone before the filters run.
+static __attribute__((noinline)) bool add_hops(struct exchange *exchange,
+                                               const struct route_entry *entry)
+{
+    struct http_stream *stream = &exchange->stream;
+    struct template_input variables;
+    struct route_request request = route_request_of(stream, entry->first, &variables);
+    request.sent_path = http_stream_sent_path(stream);
+    struct route_match match;
+    router_find(exchange->env->router, &request, &match);
+    struct hop hop = {
+        .route = match.route,
+        .kind = (uint8_t)entry->kind,
+        .waived = waived_on(match.route, entry),
+        .names_target = entry->names_target,
+    };
+    hop.guards = match.route ? match.route->guards & (uint8_t)~hop_skipped_guards(&hop) : 0;
+    if (!hops_add(exchange, &hop, span_of(NULL, 0)))
+        return false;
+    if (exchange->env->observer)
+        exchange->env->observer->hop_added(exchange, stream->hop, &request);
+    stream->route = match.route;
+    stream->captures = match.captures;
+    exchange->prefix_size = match.prefix_size;
+    check_match(exchange, &match);
+    if (match.rival_count > 0)
+        guards_add_rivals(exchange, &match);
+    if (entry->first && entry->is_expanded && exchange_has_guards(exchange))
+        guards_add_skipped_routes(exchange);
+    return true;
+}
+
+void exchange_enter_route(struct exchange *exchange, const struct route_entry *entry)
+{
+    struct http_stream *stream = &exchange->stream;
+    const struct config_http_route *left = stream->route;
+    const struct filter_chains *chains = exchange->env->chains;
+    stream->route = NULL;
+    bool has_entered = add_hops(exchange, entry);
+    if (has_entered) {
+        choose_handler(exchange, entry);
+        has_entered = entry->kind == HOP_REQUEST
+                          ? filter_run_init(&exchange->filters, chains, stream)
+                          : filter_run_reroute(&exchange->filters, chains, stream);
+    }
+    if (!has_entered)
+        stream->route = left; // its chain may still be in place
+    if (!has_entered || (stream->hop->reason == REFUSAL_NONE && needs_admission(exchange) &&
+                         !exchange_admit(exchange)))
+        exchange_refuse(exchange, REFUSAL_NO_MEMORY);
+    else
+        hops_run(exchange);
+}
+
+void hops_begin(struct exchange *exchange)
+{
+    exchange_enter_route(
+        exchange,
+        &(struct route_entry){.kind = HOP_REQUEST, .began_ns = exchange->stream.times.began_ns});
+}
+
+// The log and the metrics describe the last backend of a rerouted request.
+static void forget_backend(struct exchange *exchange)
+{
+    struct http_stream *stream = &exchange->stream;
+    bool origin_closed = exchange->upstream.origin_closed;
+    memset(&exchange->upstream, 0, UPSTREAM_ZEROED_SIZE);
+    exchange->upstream.origin_closed = origin_closed;
+    stream->backend = NULL;
+    stream->tries = 0;
+    stream->times.asked_ns = stream->times.connected_ns = stream->times.answered_ns = 0;
+}
+
+static void add_server_targets(struct exchange *exchange)
+{
+    const struct config_http_route *route = exchange->stream.route;
+    struct hop *own = exchange->hops.own;
+    bool maps_path = route && (route->rewrite.path || route->cgi.root || route->cgi.script);
+    bool may_be_webdav = exchange->stream.request.method == HTTP_METHOD_OTHER;
+    if (!(maps_path || may_be_webdav) || own->has_server_targets || !exchange_has_guards(exchange))
+        return;
+    own->has_server_targets = true;
+    if (maps_path)
+        server_targets_add(exchange);
+    if (may_be_webdav)
+        destination_add_targets(exchange);
+}
+
+static void start_handler(struct exchange *exchange)
+{
+    const struct config_http_route *route = exchange->stream.route;
+    bool forwards = exchange->handler->body;
+    if (forwards)
+        add_server_targets(exchange);
+    if (!hops_may_proceed(exchange))
+        return;
+    if (forwards) {
+        if (exchange->body_taken && http_has_body(&exchange->stream.request)) {
+            exchange_refuse(exchange, REFUSAL_BODY_SPENT);
+            return;
+        }
+        if (exchange->stream.backend)
+            forget_backend(exchange);
+        exchange->body_taken = true;
+        if (route && route->mirror.percent > 0 && !exchange->env->observer &&
+            !restart_was_mirrored(exchange))
+            mirror_begin(exchange);
+    }
+    exchange_set_state(exchange, EXCHANGE_HANDLING);
+    exchange->handler->start(exchange);
+}
+
+void exchange_decline(struct exchange *exchange)
+{
+    const struct http_stream *stream = &exchange->stream;
+    const struct config_http_route *route = stream->route;
+    exchange_stop_handler(exchange);
+    exchange->handler =
+        stream->proxied ? exchange->env->handlers[stream->env->config->http_route_count] : NULL;
+    if (config_route_forbids(route))
+        hops_mark_refused(exchange);
+    if (exchange->handler)
+        start_handler(exchange);
+    else if (route->answer.status != 0)
+        exchange_respond(exchange, &route->answer);
+    else if (config_reroute_is_set(&route->reroute))
+        exchange_reroute(exchange, templates_of_route(stream->env->templates, route)->reroute,
+                         route->reroute.route);
+    else
+        exchange_refuse(exchange, REFUSAL_FILE_MISSING);
+}
+
+static bool must_become_get(const struct http_stream *stream)
+{
+    const struct http_message *request = &stream->request;
+    return stream->route && stream->route->rewrite.force_get == CONFIG_ON &&
+           (http_has_body(request) ||
+            (request->method != HTTP_GET && request->method != HTTP_HEAD));
+}
+
+void exchange_run_route(struct exchange *exchange)
+{
+    if (must_become_get(&exchange->stream))
+        reroute_as_get(exchange);
+    else if (exchange->handler)
+        start_handler(exchange);
+    else if (exchange->stream.route)
+        exchange_decline(exchange);
+    else
+        exchange_refuse(exchange, REFUSAL_NO_ROUTE);
+}
