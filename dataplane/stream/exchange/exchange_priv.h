@@ -17,19 +17,6 @@ void exchange_pause(struct exchange *exchange, bool waits);
 
 // routing.c
 
-// Matches the stream's request against the routes from `first` on, which may be NULL.
-void exchange_match(struct exchange *exchange, const struct config_http_route *first,
-                    struct route_match *match);
-
-// The same for a stream that belongs to no exchange.
-void routing_match(struct router *router, struct http_stream *stream,
-                   const struct config_http_route *first, struct route_match *match);
-// Returns the part of a request that `hash-by` names, or the client's address if it has none such.
-struct span routing_hash_key(const struct http_stream *stream, enum config_hash_by by,
-                             const char *name);
-// Returns the backend of a route, or of the listener if that is NULL. CONFIG_NONE: it has none.
-uint32_t routing_backend(const struct http_stream *stream, const struct config_http_route *route);
-
 // How a request comes to a route.
 struct route_entry {
     enum hop_kind kind;
@@ -104,8 +91,6 @@ bool exchange_restart(struct exchange *exchange);
 bool exchange_start_body(struct exchange *exchange);
 // Returns true if an earlier route may have copied the request.
 bool restart_was_mirrored(const struct exchange *exchange);
-// These two need `exchange->restart`. The first returns true if it has taken the slice.
-bool restart_keep_body(struct exchange *exchange, const struct body_slice *slice);
 void restart_destroy(struct exchange *exchange);
 
 // forward.c: the steps of forwarding, for the exchange's own upstream request or for a subrequest.

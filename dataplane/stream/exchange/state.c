@@ -25,6 +25,15 @@ void exchange_set_state(struct exchange *exchange, enum exchange_state state)
         exchange->stream.times.responded_ns = http_stream_now_ns(&exchange->stream);
 }
 
+void exchange_stop_handler(struct exchange *exchange)
+{
+    if (!exchange_is_handling(exchange))
+        return;
+    exchange_set_state(exchange,
+                       exchange_has_responded(exchange) ? EXCHANGE_DRAINING : EXCHANGE_ROUTING);
+    exchange->handler->stop(exchange);
+}
+
 const char *exchange_state(const struct exchange *exchange)
 {
     if (exchange_has_responded(exchange))

@@ -43,6 +43,12 @@ static inline bool hop_moves_request(const struct hop *hop)
     return hop->kind < HOP_READING;
 }
 
+static inline void hop_settle(struct hop *hop, enum hop_verdict verdict)
+{
+    if (hop->verdict < verdict)
+        hop->verdict = (uint8_t)verdict;
+}
+
 static inline struct span hop_path(const struct hop *hop)
 {
     return hop->path.buffer ? piece_span(&hop->path) : span_of(NULL, 0);

@@ -3,7 +3,7 @@
 #include "base/config/balancers.h"
 #include "base/config/features/cgi/cgi.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
-#include "dataplane/stream/filter/variables.h"
+#include "dataplane/stream/exchange/route/match.h"
 #include "dataplane/stream/forward/cgi_variables.h"
 #include "dataplane/stream/upstream/attempt_log.h"
 

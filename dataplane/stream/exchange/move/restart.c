@@ -7,17 +7,9 @@
 // them meanwhile.
 #include <stdlib.h>
 
-#include "dataplane/stream/exchange/exchange_priv.h"
+#include "dataplane/stream/exchange/move/move_priv.h"
+#include "dataplane/stream/exchange/route/match.h"
 #include "dataplane/stream/forward/mirror.h"
-
-// What a request brings from its earlier configurations.
-struct restart {
-    struct receipts receipts;
-    struct replay body; // as far as the codec has delivered it
-    bool has_body;      // no handler has taken `body` yet
-    bool body_ended;
-    bool was_mirrored;
-};
 
 // A buffered request is in a queue or a file, and may be partly sent.
 static bool can_restart(const struct exchange *exchange)
@@ -153,37 +145,6 @@ bool exchange_restart(struct exchange *exchange)
 bool restart_was_mirrored(const struct exchange *exchange)
 {
     return exchange->restart && exchange->restart->was_mirrored;
-}
-
-bool restart_keep_body(struct exchange *exchange, const struct body_slice *slice)
-{
-    struct restart *restart = exchange->restart;
-    if (!restart->has_body)
-        return false;
-    restart->body_ended = slice->end;
-    replay_keep(&restart->body, exchange_scratch(exchange), slice);
-    exchange_drop_body(exchange, slice);
-    return true;
-}
-
-bool exchange_start_body(struct exchange *exchange)
-{
-    struct restart *restart = exchange->restart;
-    if (!restart || !restart->has_body)
-        return exchange->downstream->start_body(exchange);
-    if (restart->body.lost) {
-        exchange_refuse(exchange, REFUSAL_NO_MEMORY);
-        return false;
-    }
-    struct buffers *buffers = exchange_memory(exchange);
-    struct replay body = restart->body; // the trailers must outlive the exchange
-    struct http1_trailers trailers;
-    const struct body_slice slice = replay_slice(&body, restart->body_ended, &trailers);
-    restart->has_body = false;
-    restart->body = (struct replay){.lost = false};
-    bool continues = (!slice.data.buffer && !slice.end) || exchange_receive_body(exchange, &slice);
-    replay_drop(&body, buffers);
-    return continues;
 }
 
 void restart_destroy(struct exchange *exchange)

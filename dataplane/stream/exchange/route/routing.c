@@ -2,76 +2,10 @@
 
 #include "base/config/model/listeners.h"
 #include "base/log.h"
-#include "base/placement/placement.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
 #include "dataplane/stream/exchange/route/guards.h"
-#include "dataplane/stream/filter/variables.h"
+#include "dataplane/stream/exchange/route/match.h"
 #include "dataplane/stream/forward/mirror.h"
-
-// `variables` is the space for those of the result.
-static inline struct route_request route_request_of(struct http_stream *stream,
-                                                    const struct config_http_route *first,
-                                                    struct template_input *variables)
-{
-    if (stream->env->matcher)
-        *variables = http_stream_variables(stream);
-    return (struct route_request){
-        .variables = stream->env->matcher ? variables : NULL,
-        .message = &stream->request,
-        .listener = (uint32_t)(stream->listener - stream->env->config->listeners),
-        .first = first,
-        .client = &stream->client_address,
-        .original_path = stream->original_path,
-    };
-}
-
-void routing_match(struct router *router, struct http_stream *stream,
-                   const struct config_http_route *first, struct route_match *match)
-{
-    struct template_input variables;
-    const struct route_request request = route_request_of(stream, first, &variables);
-    router_find(router, &request, match);
-}
-
-void exchange_match(struct exchange *exchange, const struct config_http_route *first,
-                    struct route_match *match)
-{
-    routing_match(exchange->env->router, &exchange->stream, first, match);
-}
-
-struct span routing_hash_key(const struct http_stream *stream, enum config_hash_by by,
-                             const char *name)
-{
-    const struct http_message *request = &stream->request;
-    const struct http_field *field;
-    struct span cookie;
-    switch (by) {
-    case CONFIG_HASH_BY_ADDRESS:
-        break;
-    case CONFIG_HASH_BY_HEADER:
-        field = http_find_name(request, span_of_string(name), NULL);
-        if (field)
-            return http_value(request, field);
-        break;
-    case CONFIG_HASH_BY_COOKIE:
-        if (http_cookie(request, span_of_string(name), &cookie))
-            return cookie;
-        break;
-    case CONFIG_HASH_BY_PATH:
-        return http_path(request);
-    }
-    return span_of(stream->client_address.bytes, sizeof(stream->client_address.bytes));
-}
-
-uint32_t routing_backend(const struct http_stream *stream, const struct config_http_route *route)
-{
-    if (!route)
-        return stream->listener->backend;
-    return route->split_count > 0
-               ? placement_split(stream->env->config, route,
-                                 routing_hash_key(stream, route->hash_by, route->hash_name))
-               : route->backend;
-}
 
 // An include may have been injected into a page, so it reaches only internal routes that have
 // `esi`.
