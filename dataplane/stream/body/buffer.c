@@ -2,8 +2,8 @@
 // for `bandwidth`. Bytes that the next link can take at once pass without a copy.
 #include "base/containers/container.h"
 #include "dataplane/stream/body/body_queue.h"
+#include "dataplane/stream/body/buffered_request.h"
 #include "dataplane/stream/body/filters.h"
-#include "dataplane/stream/exchange/exchange_priv.h"
 #include "dataplane/stream/http1/trailers.h"
 
 // A response may use a file once it has lasted this long. Most to fast clients never need one.

@@ -1,11 +1,7 @@
-// Receives a whole request body before the upstream request starts, and then supplies it to that
-// request. If the temporary file cannot take the body, the request starts early and is streamed.
-//
-// A filter can hold the body here before a handler starts. The request may still be rerouted, so
-// the other filters and the mirror see a held body only as it leaves.
+#include "dataplane/stream/body/buffered_request.h"
+
 #include "dataplane/resilience/deadline.h"
 #include "dataplane/stream/body/body_queue.h"
-#include "dataplane/stream/exchange/exchange_priv.h"
 
 struct buffered_request {
     struct body_queue *queue;
@@ -95,18 +91,17 @@ bool buffered_request_hold(struct http_stream *stream, uint64_t limit, struct fi
     return !self->awaited;
 }
 
-bool buffered_request_is_held(const struct exchange *exchange)
+static bool buffered_request_is_held(const struct exchange *exchange)
 {
     return exchange->buffered_request->hold_limit > 0;
 }
 
-bool buffered_request_is_awaited(const struct exchange *exchange)
+static bool buffered_request_is_awaited(const struct exchange *exchange)
 {
-    return exchange->buffered_request && exchange->buffered_request->awaited &&
-           exchange->state != EXCHANGE_DRAINING;
+    return exchange->buffered_request->awaited && exchange->state != EXCHANGE_DRAINING;
 }
 
-void buffered_request_receive(struct exchange *exchange)
+static void buffered_request_receive(struct exchange *exchange)
 {
     struct filter_body body;
     if (!request_body(exchange))
@@ -152,7 +147,7 @@ bool buffered_request_add(struct exchange *exchange, const struct body_slice *sl
     return body_queue_push(self->queue, slice->data);
 }
 
-uint32_t buffered_request_window(const struct exchange *exchange)
+static uint32_t buffered_request_window(const struct exchange *exchange)
 {
     const struct buffered_request *self = exchange->buffered_request;
     bool reads = self->forwards ? !self->received
@@ -232,3 +227,12 @@ bool buffered_request_flow(struct exchange *exchange)
         upstream_start(&exchange->upstream); // this ends the exchange, or updates its flow control
     return refusal == REFUSAL_NONE && !starts;
 }
+
+const struct buffering_hooks buffering_hooks = {
+    .is_held = buffered_request_is_held,
+    .is_awaited = buffered_request_is_awaited,
+    .receive = buffered_request_receive,
+    .add = buffered_request_add,
+    .window = buffered_request_window,
+    .destroy = buffered_request_destroy,
+};

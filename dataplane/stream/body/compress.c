@@ -4,7 +4,6 @@
 #include "dataplane/stream/body/filters.h"
 #include "dataplane/stream/compress/compressor.h"
 #include "dataplane/stream/compress/negotiate.h"
-#include "dataplane/stream/exchange/handler.h"
 #include "dataplane/stream/http1/trailers.h"
 
 struct compressed_body {

@@ -1,7 +1,7 @@
 // Discards a server's response, in favour of an error page or of another route.
 #include "base/containers/container.h"
 #include "dataplane/stream/body/filters.h"
-#include "dataplane/stream/exchange/exchange_priv.h"
+#include "dataplane/stream/exchange/reply/error_reply.h"
 
 // How long the rest of the response is read, so that its connection can be reused.
 #define DRAIN_NS (5ULL * NANOSECONDS_PER_MILLISECOND)
@@ -41,12 +41,10 @@ static enum error add_link(struct exchange *exchange, struct piece page)
     return ERROR_NONE;
 }
 
-enum error intercept_divert(struct exchange *exchange)
+enum error intercept_repeat(struct exchange *exchange)
 {
     enum error error = add_link(exchange, (struct piece){0});
-    if (!error)
-        exchange_set_state(exchange, EXCHANGE_DIVERTING);
-    return error;
+    return error ? error : reroute_unconditionally(exchange);
 }
 
 static void keep_status_headers(const struct http_message *response, struct header_edits *edits)
@@ -66,11 +64,15 @@ static enum error start(struct exchange *exchange, struct http_message *response
 {
     const struct http_stream *stream = &exchange->stream;
     struct error_reply page;
-    enum error error = ERROR_NONE;
-    if (stream->local || stream->grpc || response->body == HTTP_BODY_TUNNEL ||
-        reroute_response(exchange, response, &error) || response->status < 400 ||
-        !error_reply_find(exchange, response->status, true, &page))
-        return error;
+    const struct http_field *redirect;
+    if (stream->local || stream->grpc || response->body == HTTP_BODY_TUNNEL)
+        return ERROR_NONE;
+    if (reroute_wants_response(exchange, response, &redirect)) {
+        enum error error = add_link(exchange, (struct piece){0});
+        return error ? error : reroute_response(exchange, response, redirect);
+    }
+    if (response->status < 400 || !error_reply_find(exchange, response->status, true, &page))
+        return ERROR_NONE;
     header_edits_init(edits);
     keep_status_headers(response, edits);
     error_reply_describe(exchange, &page, response, edits);

@@ -1,6 +1,5 @@
 #include "dataplane/stream/body/transform.h"
 
-#include "dataplane/stream/exchange/exchange_priv.h"
 #include "dataplane/stream/filter/header_values.h"
 
 void transform_ask_for_identity(struct http_stream *stream, void *state, struct header_edits *edits)

@@ -5,7 +5,7 @@
 // before `response-headers` and compression see them. A body filter then makes the content.
 #pragma once
 
-#include "dataplane/stream/exchange/body/chain.h"
+#include "dataplane/stream/exchange/handler.h"
 
 enum body_coding {
     BODY_CODING_NONE, // the body is not read
@@ -30,7 +30,7 @@ void transform_edit_headers(const struct http_message *response, bool keeps_last
 // For `start` of the body filter.
 
 // Returns true if the server may have applied one of the request's `conditions` to content that
-// the filter changes. The caller then returns reroute_unconditionally().
+// the filter changes. The caller then returns intercept_repeat().
 bool transform_must_repeat(const struct exchange *exchange, enum body_coding coding,
                            uint64_t conditions, const struct http_message *response,
                            const struct header_edits *edits);

@@ -6,7 +6,6 @@
 #include "dataplane/resilience/deadline.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
 #include "dataplane/stream/filter/compress.h"
-#include "dataplane/stream/forward/mirror.h"
 
 // A request without valid headers has no route, and gets the chain of its listener.
 static void ensure_chain(struct exchange *exchange)
@@ -20,13 +19,13 @@ void exchange_cancel(struct exchange *exchange, enum refusal reason)
 {
     struct http_stream *stream = &exchange->stream;
     if (exchange->mirror)
-        mirror_abandon(exchange);
+        exchange->env->mirroring->abandon(exchange);
     exchange_stop_handler(exchange);
     exchange_set_state(exchange, EXCHANGE_ENDED);
     if (exchange->body.first)
         body_chain_destroy(exchange);
     if (exchange->buffered_request)
-        buffered_request_destroy(exchange);
+        exchange->env->buffering->destroy(exchange);
     claim_release(exchange->env->claims, &exchange->claim);
     free(stream->script_root);
     stream->script_root = NULL;
@@ -116,8 +115,8 @@ void exchange_flow(struct exchange *exchange)
             return;
         }
     }
-    if (exchange->state == EXCHANGE_WAITING && buffered_request_is_awaited(exchange))
-        buffered_request_receive(exchange);
+    if (exchange->state == EXCHANGE_WAITING && exchange_filter_awaits_body(exchange))
+        exchange->env->buffering->receive(exchange);
     else if (!exchange_is_handling(exchange) || exchange->handler->flow(exchange))
         exchange->downstream->flow(exchange);
 }
@@ -147,7 +146,7 @@ static void resume_request(struct timer *timer, uint64_t now_ns, void *context)
     hops_run(exchange);
 }
 
-static void wake_request(struct http_stream *stream)
+void exchange_wake(struct http_stream *stream)
 {
     struct exchange *exchange = exchange_of_stream(stream);
     if (exchange->state == EXCHANGE_DRAINING) // it was refused while it waited
@@ -155,13 +154,6 @@ static void wake_request(struct http_stream *stream)
     CHECK(exchange->state == EXCHANGE_WAITING);
     resume_request(&exchange->pause_timer, http_stream_now_ns(stream), NULL);
 }
-
-const struct filter_host exchange_filter_host = {
-    .wake = wake_request,
-    .hold_body = buffered_request_hold,
-    .fetch_start = filter_fetch_start,
-    .fetch_end = filter_fetch_end,
-};
 
 void exchange_init(struct exchange *exchange, const struct downstream_ops *downstream,
                    struct upstream_origin *origin, uint64_t now_ns)

@@ -12,6 +12,7 @@
 #include "dataplane/stream/upstream/upstream.h"
 
 struct body_link;
+struct body_plan;
 struct buffered_request;
 struct cache_worker;
 struct compressor;
@@ -78,6 +79,28 @@ struct downstream_ops {
     void (*close)(struct exchange *exchange, bool complete);
 };
 
+// Request buffering (body/buffered_request.h). The hooks need `exchange->buffered_request`.
+struct buffering_hooks {
+    bool (*is_held)(const struct exchange *exchange);    // a filter has asked for the body
+    bool (*is_awaited)(const struct exchange *exchange); // that filter waits for it
+    // Reads an awaited body, and wakes the filter when there is enough. May end the exchange.
+    void (*receive)(struct exchange *exchange);
+    bool (*add)(struct exchange *exchange, const struct body_slice *slice); // as handler.body
+    uint32_t (*window)(const struct exchange *exchange); // as exchange_body_window()
+    void (*destroy)(struct exchange *exchange);
+};
+
+// Request mirroring (forward/mirror.h). No hook ends the exchange.
+struct mirror_hooks {
+    // Decides whether to copy a request whose route has a mirror. Sets `exchange->mirror` if the
+    // copy needs the request body.
+    void (*begin)(struct exchange *exchange);
+    // Adds a slice of the request body to `exchange->mirror`. The slice stays the caller's.
+    void (*add_body)(struct exchange *exchange, const struct body_slice *slice);
+    // Drops `exchange->mirror`, because the rest of the body will not come.
+    void (*abandon)(struct exchange *exchange);
+};
+
 // Follows an exchange that is only explained.
 struct exchange_observer {
     // The request has a new hop. `request` is what was matched if the hop moves the request, and
@@ -94,7 +117,9 @@ struct exchange_env {
     const struct filter_chains *chains;
     // By route, NULL where it responds locally. One more follows for the backend of a listener.
     const struct handler *const *handlers;
-    const uint32_t *body_filters; // a set for each route, and then one for each listener
+    const struct body_plan *body_filters;
+    const struct buffering_hooks *buffering;
+    const struct mirror_hooks *mirroring;
     struct router *router;
     struct backend_set *backends;
     const struct placement *placement; // the slots of the counters
@@ -105,7 +130,7 @@ struct exchange_env {
     const struct file_types *file_types;
     struct compressor *compressor;
     struct claims *claims;
-    // NULL in a worker. With an observer there are no counters, claims, mirrors or error pages.
+    // NULL in a worker. With an observer there are no counters, claims, hooks or error pages.
     const struct exchange_observer *observer;
 };
 
@@ -170,8 +195,6 @@ struct exchange {
     _Alignas(8) uint8_t handler_state[HANDLER_STATE_SIZE];
 };
 
-extern const struct filter_host exchange_filter_host;
-
 // Returns true between `start` and `stop` of the handler.
 static inline bool exchange_is_handling(const struct exchange *exchange)
 {
@@ -206,6 +229,9 @@ void exchange_drop_body(struct exchange *exchange, const struct body_slice *slic
 // end the exchange.
 void exchange_flow(struct exchange *exchange);
 
+// Implements filter_host.wake.
+void exchange_wake(struct http_stream *stream);
+
 // Moves a response that has begun to a newer configuration if it can, so that its own may be freed.
 // Only for a codec with `bind_newest`.
 void exchange_migrate(struct exchange *exchange, const struct exchange_env *env,
@@ -224,18 +250,16 @@ enum exchange_half_close {
 };
 enum exchange_half_close exchange_half_close(struct exchange *exchange);
 
-uint32_t buffered_request_window(const struct exchange *exchange);
-
 // Returns how many bytes of the request body the codec should read at once. It may be 0.
 static inline uint32_t exchange_body_window(struct exchange *exchange)
 {
-    return exchange->buffered_request ? buffered_request_window(exchange)
+    return exchange->buffered_request ? exchange->env->buffering->window(exchange)
                                       : upstream_window(&exchange->upstream);
 }
 
 static inline bool exchange_accepts_body(const struct exchange *exchange)
 {
-    return exchange->buffered_request ? buffered_request_window(exchange) > 0
+    return exchange->buffered_request ? exchange->env->buffering->window(exchange) > 0
                                       : exchange->upstream.accepts_body && !exchange->drops_body;
 }
 
@@ -250,5 +274,3 @@ static inline bool exchange_awaits_body(const struct exchange *exchange)
 
 // Returns the state of a started exchange, as `weirctl show connections` names it.
 const char *exchange_state(const struct exchange *exchange);
-
-extern const struct filter *const filter_table[FILTER_COUNT];

@@ -40,17 +40,35 @@ struct handler {
     bool (*use_coding)(struct exchange *exchange, enum config_coding coding);
 };
 
-// Forwards the request to `exchange->backend`.
-extern const struct handler handler_forward;
-
 static inline struct scratch *exchange_scratch(const struct exchange *exchange)
 {
     return exchange->env->backends->pool->scratch;
 }
 
-// Only for the exchange itself and for body filters. Checks that the transition is allowed.
+static inline struct buffers *exchange_memory(const struct exchange *exchange)
+{
+    return exchange_scratch(exchange)->buffers;
+}
+
+static inline struct exchange *exchange_of_stream(struct http_stream *stream)
+{
+    return (struct exchange *)((uint8_t *)stream - offsetof(struct exchange, stream));
+}
+
+// Only for the exchange itself. Checks that the transition is allowed.
 void exchange_set_state(struct exchange *exchange, enum exchange_state state);
 
+// Claims memory for a request that has a handler. Returns false if it must be refused.
+bool exchange_admit(struct exchange *exchange);
+// Calls `downstream->start_body`, or delivers the body that a restart has kept.
+bool exchange_start_body(struct exchange *exchange);
+// Shows a slice of the request body to the filters and the mirror. Returns false if a filter
+// refuses it, and the slice is then released.
+bool exchange_filter_body(struct exchange *exchange, const struct body_slice *slice);
+
+// Lets the handler, the earlier routes and the filters edit the response headers. It cannot fail.
+enum error exchange_edit_headers(struct exchange *exchange, struct http_message *response,
+                                 struct header_edits *edits);
 // Runs the response filters and starts the body filters, which add to `edits`. The headers then go
 // to the codec, unless a filter diverts the response.
 enum error exchange_send_headers(struct exchange *exchange, const struct http_message *response,
@@ -133,6 +151,9 @@ void exchange_reroute(struct exchange *exchange, const struct text_template *pat
 // Routes the request again with this path and its own query. See target_keeps_overrides().
 void exchange_reroute_path(struct exchange *exchange, struct span path, bool keeps_overrides);
 
+// Implements upstream_ops.reroute. After true, the exchange may be gone.
+bool exchange_restart(struct exchange *exchange);
+
 // Matches the request as if it had this path, from route `first` on unless that is NULL. Returns
 // the reason if such a request would be refused.
 enum refusal exchange_match_path(struct exchange *exchange, struct span path,
@@ -143,3 +164,15 @@ bool exchange_expand_target(struct exchange *exchange, const struct text_templat
 
 // Returns the status of the error whose page the request is on its way to, or 0.
 uint16_t exchange_error_status(const struct exchange *exchange);
+
+// For a body filter that discards a response. The handler cannot stop while it sends headers, so
+// the last two only divert the exchange. The reroute follows when the handler has finished.
+
+// Returns true if a server's response leads to another route. `*redirect` is then its
+// X-Accel-Redirect, or NULL for an error page.
+bool reroute_wants_response(const struct exchange *exchange, const struct http_message *response,
+                            const struct http_field **redirect);
+enum error reroute_response(struct exchange *exchange, const struct http_message *response,
+                            const struct http_field *redirect);
+// Enters the current route again, without the request's range and conditions.
+enum error reroute_unconditionally(struct exchange *exchange);

@@ -1,7 +1,6 @@
 // Passes the request body from the codec through the filters, and on to the handler.
 #include "dataplane/stream/exchange/move/move_priv.h"
 #include "dataplane/stream/filter/auth/identity_headers.h"
-#include "dataplane/stream/forward/mirror.h"
 
 void exchange_drop_body(struct exchange *exchange, const struct body_slice *slice)
 {
@@ -24,7 +23,7 @@ bool exchange_filter_body(struct exchange *exchange, const struct body_slice *sl
         }
     }
     if (exchange->mirror)
-        mirror_add_body(exchange, slice);
+        exchange->env->mirroring->add_body(exchange, slice);
     return true;
 }
 
@@ -46,7 +45,7 @@ bool exchange_receive_body(struct exchange *exchange, const struct body_slice *s
         exchange->stream.times.ready_ns = http_stream_now_ns(&exchange->stream);
     if (exchange->restart && restart_keep_body(exchange, slice))
         return true;
-    bool is_held = exchange->buffered_request && buffered_request_is_held(exchange);
+    bool is_held = exchange->buffered_request && exchange->env->buffering->is_held(exchange);
     bool has_reader = is_held || (exchange_is_handling(exchange) && exchange->handler->body);
     if (!has_reader || exchange->state == EXCHANGE_DRAINING || exchange->drops_body) {
         exchange_drop_body(exchange, slice);
@@ -65,7 +64,8 @@ bool exchange_receive_body(struct exchange *exchange, const struct body_slice *s
         exchange_refuse(exchange, (enum refusal)exchange->stream.refusal);
         return false;
     }
-    if (is_held ? buffered_request_add(exchange, slice) : exchange->handler->body(exchange, slice))
+    if (is_held ? exchange->env->buffering->add(exchange, slice)
+                : exchange->handler->body(exchange, slice))
         return true;
     exchange_refuse(exchange, REFUSAL_NO_MEMORY);
     return false;

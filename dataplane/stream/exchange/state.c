@@ -38,7 +38,7 @@ const char *exchange_state(const struct exchange *exchange)
 {
     if (exchange_has_responded(exchange))
         return "answering";
-    if (buffered_request_is_awaited(exchange))
+    if (exchange_filter_awaits_body(exchange))
         return "reading";
     return exchange_is_handling(exchange) && exchange->handler->state
                ? exchange->handler->state(exchange)

@@ -1,6 +1,6 @@
 #include "dataplane/stream/forward/cgi_variables.h"
 
-#include "dataplane/stream/exchange/exchange_priv.h"
+#include "dataplane/stream/exchange/handler.h"
 #include "dataplane/stream/filter/cgi_script.h"
 #include "dataplane/stream/filter/variables.h"
 

@@ -1,5 +1,5 @@
 // The requests that filters send to a backend while their stream waits. The response is buffered.
-#include "dataplane/stream/exchange/exchange_priv.h"
+#include "dataplane/stream/forward/forward.h"
 
 #define BODY_SIZE_MAX (256U << 10)
 

@@ -1,8 +1,8 @@
-// The handler that forwards a request to a backend, and passes the response back.
+#include "dataplane/stream/forward/forward.h"
 
 #include "base/config/balancers.h"
 #include "base/config/features/cgi/cgi.h"
-#include "dataplane/stream/exchange/exchange_priv.h"
+#include "dataplane/stream/body/buffered_request.h"
 #include "dataplane/stream/exchange/route/match.h"
 #include "dataplane/stream/forward/cgi_variables.h"
 #include "dataplane/stream/upstream/attempt_log.h"

@@ -149,7 +149,7 @@ static bool is_overloaded(const struct exchange *exchange)
            memory_is_short(buffers_usage(exchange_scratch(exchange)->buffers));
 }
 
-void mirror_begin(struct exchange *exchange)
+static void mirror_begin(struct exchange *exchange)
 {
     const struct http_stream *stream = &exchange->stream;
     const struct config_mirror *config = &stream->route->mirror;
@@ -215,7 +215,7 @@ static bool append(struct mirror *mirror, struct span data)
     return true;
 }
 
-void mirror_add_body(struct exchange *exchange, const struct body_slice *slice)
+static void mirror_add_body(struct exchange *exchange, const struct body_slice *slice)
 {
     struct mirror *mirror = exchange->mirror;
     struct span data = slice->data.buffer ? piece_span(&slice->data) : span_of(NULL, 0);
@@ -231,9 +231,12 @@ void mirror_add_body(struct exchange *exchange, const struct body_slice *slice)
         exchange->mirror = mirror;
 }
 
-void mirror_abandon(struct exchange *exchange)
+static void mirror_abandon(struct exchange *exchange)
 {
     struct mirror *mirror = exchange->mirror;
     exchange->mirror = NULL;
     end_mirror(mirror, MIRROR_INCOMPLETE);
 }
+
+const struct mirror_hooks mirror_hooks = {
+    .begin = mirror_begin, .add_body = mirror_add_body, .abandon = mirror_abandon};

@@ -4,9 +4,7 @@
 #pragma once
 
 #include "base/containers/pool.h"
-#include "dataplane/stream/http/slice.h"
-
-struct exchange;
+#include "dataplane/stream/exchange/exchange.h"
 
 // One per worker. It outlives reloads.
 struct mirror_pool {
@@ -20,10 +18,4 @@ enum error mirror_pool_init(struct mirror_pool *pool, uint32_t connections,
                             struct buffers *buffers);
 void mirror_pool_fini(struct mirror_pool *pool); // also of a zeroed pool
 
-// Decides whether to copy a request whose route has a mirror. Sets `exchange->mirror` if the copy
-// needs the request body. None of these functions ends the exchange.
-void mirror_begin(struct exchange *exchange);
-// Adds a slice of the request body to `exchange->mirror`. The slice stays the caller's.
-void mirror_add_body(struct exchange *exchange, const struct body_slice *slice);
-// Drops `exchange->mirror`, because the exchange ends before its request body.
-void mirror_abandon(struct exchange *exchange);
+extern const struct mirror_hooks mirror_hooks;

@@ -1,7 +1,6 @@
 #include "dataplane/stream/forward/subrequest.h"
 
 #include "base/bytes/byte_writer.h"
-#include "dataplane/stream/exchange/exchange_priv.h"
 
 static struct subrequest *subrequest_of(struct upstream *upstream)
 {

@@ -9,7 +9,7 @@
 // `attempt` calls subrequest_send(). Everything else is as in upstream.h.
 #pragma once
 
-#include "dataplane/stream/exchange/handler.h"
+#include "dataplane/stream/forward/forward.h"
 
 struct subrequest {
     struct exchange *parent;         // borrowed; NULL once detached

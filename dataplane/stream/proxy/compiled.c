@@ -9,6 +9,7 @@
 #include "dataplane/stream/cache/cache.h"
 #include "dataplane/stream/files/files.h"
 #include "dataplane/stream/files/types.h"
+#include "dataplane/stream/forward/forward.h"
 
 static enum error create_listener_tls(struct compiled *compiled,
                                       const struct config_listener *listener,

@@ -8,8 +8,8 @@
 
 #include "base/containers/intern.h"
 #include "base/transport/tls/tls.h"
+#include "dataplane/stream/body/filters.h"
 #include "dataplane/stream/exchange/error_pages.h"
-#include "dataplane/stream/exchange/handler.h"
 #include "dataplane/stream/filter/chain.h"
 #include "dataplane/stream/route/route.h"
 
@@ -21,7 +21,7 @@ struct compiled {
     struct error_pages *error_pages;
     struct file_types *file_types;
     const struct handler **handlers;   // as in struct exchange_env
-    uint32_t *body_filters;            // as in struct exchange_env
+    struct body_plan *body_filters;    // as in struct exchange_env
     struct tls_context **listener_tls; // one for each listener; NULL where it is not encrypted
     struct tls_context **backend_tls;  // one for each backend, likewise
     struct tls_context *log_tls;       // of the log's listener, or NULL

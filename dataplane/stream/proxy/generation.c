@@ -5,7 +5,9 @@
 #include "base/config/config.h"
 #include "base/containers/container.h"
 #include "base/containers/link.h"
+#include "dataplane/stream/body/buffered_request.h"
 #include "dataplane/stream/filter/compress.h"
+#include "dataplane/stream/forward/forward.h"
 #include "dataplane/stream/proxy/proxy_priv.h"
 
 static enum error create_listener(const struct config_listener *config,
@@ -129,6 +131,13 @@ static void destroy_unused(struct backend_set *set)
     free_parts(generation);
 }
 
+static const struct filter_host filter_host = {
+    .wake = exchange_wake,
+    .hold_body = buffered_request_hold,
+    .fetch_start = filter_fetch_start,
+    .fetch_end = filter_fetch_end,
+};
+
 void generation_attach(struct generation *generation, struct proxy *proxy)
 {
     generation->proxy = proxy;
@@ -137,7 +146,7 @@ void generation_attach(struct generation *generation, struct proxy *proxy)
     generation->env.transport = proxy->transport;
     generation->env.random = &proxy->random;
     generation->env.bans = proxy->bans ? proxy->bans->bans : NULL;
-    generation->env.host = &exchange_filter_host;
+    generation->env.host = &filter_host;
     generation->env.helpers = proxy->helpers;
     generation->env.locals = proxy->filter_locals;
     generation->env.expansions = proxy->expansions;
@@ -148,6 +157,8 @@ void generation_attach(struct generation *generation, struct proxy *proxy)
         .chains = generation->compiled->chains,
         .handlers = generation->compiled->handlers,
         .body_filters = generation->compiled->body_filters,
+        .buffering = &buffering_hooks,
+        .mirroring = &mirror_hooks,
         .router = generation->router,
         .backends = &generation->upstream,
         .placement = generation->placement,

@@ -12,7 +12,7 @@ TABLES = {
     "filter": (FEATURES, r"define FILTER_LIST\(X\)(.*?)\n\n", r"X\((\w+)\)"),
     "filter-service": ("stream/**/*.c", r"^const struct filter_service (\w+) =",
                        r"(\w+?)(?:_service)?$"),
-    "body-filter": ("stream/exchange/body/chain.c", r"filters\[\] = \{(.*?)\};",
+    "body-filter": ("stream/body/filters.c", r"filters\[\] = \{(.*?)\};",
                     r"&(?:body_filter_)?(\w+)"),
     "protocol": (FEATURES, r"define TCP_PROTOCOL_LIST\(X\)(.*?)\n\n", r", (\w+)\)"),
     "codec": (FEATURES, r"define MUX_CODEC_LIST\(X\)(.*?)\n\n", r", (\w+)\)"),

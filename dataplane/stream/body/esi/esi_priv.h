@@ -17,7 +17,6 @@
 #include "dataplane/stream/body/esi/parser/request.h"
 #include "dataplane/stream/body/filters.h"
 #include "dataplane/stream/body/source.h"
-#include "dataplane/stream/exchange/exchange_priv.h"
 
 enum esi_part_state {
     ESI_PART_QUEUED,   // its request has not started

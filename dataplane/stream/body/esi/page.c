@@ -159,7 +159,7 @@ static enum error start(struct exchange *exchange, struct http_message *response
     enum body_coding template = stream->esi.template;
     stream->esi.template = BODY_CODING_NONE; // another response may follow
     if (transform_must_repeat(exchange, template, HTTP_CONDITIONS, response, edits))
-        return reroute_unconditionally(exchange);
+        return intercept_repeat(exchange);
     if (template == BODY_CODING_NONE)
         return ERROR_NONE;
     if (http_has_body(response) && !create_page(exchange, template, response->status))

@@ -12,7 +12,6 @@
 #include "dataplane/stream/body/source.h"
 #include "dataplane/stream/body/transform.h"
 #include "dataplane/stream/compress/negotiate.h"
-#include "dataplane/stream/exchange/exchange_priv.h"
 #include "dataplane/stream/filter/header_values.h"
 #include "dataplane/stream/filter/variables.h"
 #include "dataplane/stream/http/conditional.h"
@@ -280,7 +279,7 @@ static enum error start(struct exchange *exchange, struct http_message *response
     stream->replace.coding = BODY_CODING_NONE; // another response may follow
     if (transform_must_repeat(exchange, coding, void_conditions(&stream->route->replace), response,
                               edits))
-        return reroute_unconditionally(exchange);
+        return intercept_repeat(exchange);
     if (coding == BODY_CODING_NONE)
         return ERROR_NONE;
     transform_drop_length(response);

@@ -1,65 +1,21 @@
-#include <stdlib.h>
-
-#include "dataplane/stream/body/filters.h"
-#include "dataplane/stream/exchange/exchange_priv.h"
+#include "dataplane/stream/exchange/handler.h"
 #include "dataplane/stream/http1/trailers.h"
-
-static const struct body_filter header_filters = {.start = exchange_edit_headers};
-
-// From the handler to the codec.
-static const struct body_filter *const filters[] = {
-    &body_filter_intercept,       // error pages and X-Accel-Redirect
-    &header_filters,              // the `response_headers` hooks, for every response
-    &body_filter_replace,         // `replace-text`
-    &body_filter_template_buffer, // frees the server of an ESI template
-    &body_filter_esi,             // assembles a page
-    &body_filter_compress,        // encodes the body
-    &body_filter_multipart,       // cuts several ranges out of the body
-    &body_filter_buffer,          // `buffering` and `bandwidth`
-};
-
-#define FILTERS COUNT_OF(filters)
-_Static_assert(1ULL << FILTERS <= BODY_SET_REQUIRED, "a set has a bit for each filter");
-
-static uint32_t set_for(const struct config *config, const struct config_listener *listener,
-                        const struct config_http_route *route)
-{
-    uint32_t set = 0;
-    for (uint32_t i = 0; i < FILTERS; i++) {
-        enum body_need need =
-            filters[i]->need ? filters[i]->need(config, listener, route) : BODY_UNUSED;
-        if (need != BODY_UNUSED)
-            set |= 1U << i | (need == BODY_REQUIRED ? BODY_SET_REQUIRED : 0);
-    }
-    return set;
-}
-
-uint32_t *body_chain_plan(const struct config *config)
-{
-    uint32_t *sets = calloc(config->http_route_count + config->listener_count + 1U, sizeof(*sets));
-    for (uint32_t i = 0; sets && i < config->http_route_count; i++)
-        sets[i] = set_for(config, NULL, &config->http_routes[i]);
-    for (uint32_t i = 0; sets && i < config->listener_count; i++)
-        sets[config->http_route_count + i] = set_for(config, &config->listeners[i], NULL);
-    return sets;
-}
 
 void body_chain_require(struct exchange *exchange, const struct body_filter *filter)
 {
-    for (uint32_t i = 0; i < FILTERS; i++) {
-        if (filters[i] == filter)
-            exchange->body.added |= 1U << i | BODY_SET_REQUIRED;
-    }
+    uint32_t row = 0;
+    while (exchange->env->body_filters->filters[row] != filter)
+        row++;
+    exchange->body.added |= 1U << row | BODY_SET_REQUIRED;
 }
 
 uint64_t body_chain_rewrites(const struct exchange *exchange, const struct http_message *response,
                              const struct header_edits *edits)
 {
-    uint32_t set = body_chain_filters(exchange);
     uint64_t conditions = 0;
-    for (uint32_t i = 0; i < FILTERS; i++) {
-        if (set & 1U << i && filters[i]->rewrites)
-            conditions |= filters[i]->rewrites(exchange, response, edits);
+    for (uint32_t set = body_chain_filters(exchange) & ~BODY_SET_REQUIRED; set; set &= set - 1) {
+        const struct body_filter *filter = exchange->env->body_filters->filters[__builtin_ctz(set)];
+        conditions |= filter->rewrites ? filter->rewrites(exchange, response, edits) : 0;
     }
     return conditions;
 }
@@ -67,12 +23,11 @@ uint64_t body_chain_rewrites(const struct exchange *exchange, const struct http_
 enum error body_chain_start(struct exchange *exchange, struct http_message *response,
                             struct header_edits *edits)
 {
-    uint32_t set = body_chain_filters(exchange);
+    const struct body_plan *plan = exchange->env->body_filters;
+    uint32_t set = (body_chain_filters(exchange) & ~BODY_SET_REQUIRED) | plan->always;
     enum error error = ERROR_NONE;
-    for (uint32_t i = 0; i < FILTERS && !error && exchange->state != EXCHANGE_DIVERTING; i++) {
-        if (set & 1U << i || filters[i] == &header_filters)
-            error = filters[i]->start(exchange, response, edits);
-    }
+    for (; set && !error && exchange->state != EXCHANGE_DIVERTING; set &= set - 1)
+        error = plan->filters[__builtin_ctz(set)]->start(exchange, response, edits);
     return error;
 }
 

@@ -52,20 +52,24 @@ struct body_link {
 // A set of filters has one bit for each row of the table, and this bit for BODY_REQUIRED.
 #define BODY_SET_REQUIRED (1U << 31)
 
-// Returns the array for `exchange_env.body_filters`, for free(), or NULL if out of memory.
-uint32_t *body_chain_plan(const struct config *config);
+// The body filters of one configuration. The exchange knows no filter by name.
+struct body_plan {
+    const struct body_filter *const *filters; // the table, from the handler to the codec
+    uint32_t always;                          // the set that is added to any other
+    uint32_t sets[];                          // one for each route, and then one for each listener
+};
 
 // Returns the set of filters that see the response.
 static inline uint32_t body_chain_filters(const struct exchange *exchange)
 {
     const struct http_stream *stream = &exchange->stream;
     const struct config *config = stream->env->config;
-    const uint32_t *sets = exchange->env->body_filters;
+    const uint32_t *sets = exchange->env->body_filters->sets;
     return exchange->body.added | (stream->route ? sets[stream->route->index] : 0) |
            sets[config->http_route_count + (stream->listener - config->listeners)];
 }
 
-// Makes a filter see the response of this exchange, whatever its route needs.
+// Makes a filter of the table see the response of this exchange, whatever its route needs.
 void body_chain_require(struct exchange *exchange, const struct body_filter *filter);
 // Returns 0 unless a filter would replace the body of such a response. Otherwise it returns those
 // of HTTP_CONDITIONS that say nothing about what the client gets. `edits` may be NULL.

@@ -3,9 +3,8 @@
 
 #include "base/config/model/listeners.h"
 #include "dataplane/resilience/deadline.h"
-#include "dataplane/stream/body/filters.h"
 #include "dataplane/stream/exchange/move/move_priv.h"
-#include "dataplane/stream/forward/mirror.h"
+#include "dataplane/stream/exchange/reply/error_reply.h"
 #include "dataplane/stream/http/conditional.h"
 
 #define REROUTES_MAX 10U
@@ -36,7 +35,7 @@ static void move_request(struct exchange *exchange, const struct move *move)
     piece_drop(exchange_memory(exchange), &state->redirect);
     state->follows_response |= move->follows_response;
     if (exchange->mirror)
-        mirror_abandon(exchange);
+        exchange->env->mirroring->abandon(exchange);
     exchange->handler = NULL;
     exchange->prefix_size = 0;
     stream->captures = (struct route_captures){.path = NULL};
@@ -187,9 +186,8 @@ bool reroute_refusal(struct exchange *exchange, const struct http_message *refus
     return hops_take_error_page(exchange, refusal->status);
 }
 
-// The handler cannot stop while it sends headers, so the reroute follows when it has finished.
-static enum error defer(struct exchange *exchange, const struct http_message *response,
-                        const struct http_field *redirect)
+enum error reroute_response(struct exchange *exchange, const struct http_message *response,
+                            const struct http_field *redirect)
 {
     struct reroute *state = ensure_state(exchange);
     if (!state)
@@ -199,13 +197,11 @@ static enum error defer(struct exchange *exchange, const struct http_message *re
         keep_headers(exchange, response, redirect ? accel_kept_headers : error_reply_kept_headers);
     if (!error && redirect && !copy(exchange, http_value(response, redirect), &state->redirect))
         error = ERROR_NO_MEMORY;
-    if (!error)
-        error = intercept_divert(exchange);
     if (error) {
-        piece_drop(exchange_memory(exchange), &state->redirect);
         drop_kept(exchange, count); // another server may be tried
         return error;
     }
+    exchange_set_state(exchange, EXCHANGE_DIVERTING);
     state->due_error = redirect ? 0 : response->status;
     struct header_edits unused;
     header_edits_init(&unused);
@@ -214,29 +210,26 @@ static enum error defer(struct exchange *exchange, const struct http_message *re
     return ERROR_NONE;
 }
 
-bool reroute_response(struct exchange *exchange, const struct http_message *response,
-                      enum error *error)
+bool reroute_wants_response(const struct exchange *exchange, const struct http_message *response,
+                            const struct http_field **redirect)
 {
-    const struct http_stream *stream = &exchange->stream;
+    const struct config_http_route *route = exchange->stream.route;
     const struct text_template *path;
     const struct config_error_page *page =
         response->status >= 400 ? find_page(exchange, response->status, &path) : NULL;
-    const struct http_field *redirect = NULL;
-    if (!page || page->intercept == CONFIG_OFF) {
-        if (stream->route && stream->route->accel_redirect == CONFIG_ON)
-            redirect = http_find_name(response, span_of_string("x-accel-redirect"), NULL);
-        if (!redirect || redirect->value_size == 0)
-            return false;
-    }
-    *error = defer(exchange, response, redirect);
-    return true;
+    bool has_page = page && page->intercept != CONFIG_OFF;
+    *redirect = !has_page && route && route->accel_redirect == CONFIG_ON
+                    ? http_find_name(response, span_of_string("x-accel-redirect"), NULL)
+                    : NULL;
+    return has_page || (*redirect && (*redirect)->value_size > 0);
 }
 
 enum error reroute_unconditionally(struct exchange *exchange)
 {
     struct reroute *state = ensure_state(exchange);
-    if (!state || intercept_divert(exchange))
+    if (!state)
         return ERROR_NO_MEMORY;
+    exchange_set_state(exchange, EXCHANGE_DIVERTING);
     state->drops_conditions = true;
     return ERROR_NONE;
 }

@@ -9,7 +9,6 @@
 
 #include "dataplane/stream/exchange/move/move_priv.h"
 #include "dataplane/stream/exchange/route/match.h"
-#include "dataplane/stream/forward/mirror.h"
 
 // A buffered request is in a queue or a file, and may be partly sent.
 static bool can_restart(const struct exchange *exchange)
@@ -89,7 +88,7 @@ static void abandon_route(struct exchange *exchange)
     upstream->replay = (struct replay){.lost = false};
     restart->was_mirrored |= route && route->mirror.percent > 0;
     if (exchange->mirror)
-        mirror_abandon(exchange);
+        exchange->env->mirroring->abandon(exchange);
     exchange_stop_handler(exchange);
     free(exchange->stream.script_root);
     if (hops_have_moved(exchange))

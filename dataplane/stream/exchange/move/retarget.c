@@ -72,7 +72,7 @@ enum refusal change_request(struct exchange *exchange, const struct move *move)
                            HTTP_FIELD_BIT(HTTP_EXPECT) | HTTP_FIELD_BIT(HTTP_CONTENT_LENGTH));
     exchange->drops_body |= move->as_get;
     if (move->as_get && exchange->buffered_request)
-        buffered_request_destroy(exchange);
+        exchange->env->buffering->destroy(exchange);
     piece_drop(exchange_memory(exchange), &state->head);
     state->head = head;
     stream->received_head = piece_span(&head);

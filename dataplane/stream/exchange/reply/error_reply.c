@@ -1,6 +1,6 @@
-// Finds the error page for a local response, or for one that replaces a server's response.
+#include "dataplane/stream/exchange/reply/error_reply.h"
+
 #include "dataplane/stream/exchange/error_pages.h"
-#include "dataplane/stream/exchange/exchange_priv.h"
 
 static const struct config_error_page *find_in(const struct config_error_page *pages,
                                                uint32_t count, uint16_t status)

@@ -2,6 +2,7 @@
 // messages, and pass the response filters.
 
 #include "dataplane/stream/exchange/exchange_priv.h"
+#include "dataplane/stream/exchange/reply/error_reply.h"
 #include "dataplane/stream/filter/variables.h"
 
 #define ID_LABEL          "\nRequest ID: "

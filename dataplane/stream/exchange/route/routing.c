@@ -5,7 +5,6 @@
 #include "dataplane/stream/exchange/exchange_priv.h"
 #include "dataplane/stream/exchange/route/guards.h"
 #include "dataplane/stream/exchange/route/match.h"
-#include "dataplane/stream/forward/mirror.h"
 
 // An include may have been injected into a page, so it reaches only internal routes that have
 // `esi`.
@@ -181,7 +180,7 @@ static void start_handler(struct exchange *exchange)
         exchange->body_taken = true;
         if (route && route->mirror.percent > 0 && !exchange->env->observer &&
             !restart_was_mirrored(exchange))
-            mirror_begin(exchange);
+            exchange->env->mirroring->begin(exchange);
     }
     exchange_set_state(exchange, EXCHANGE_HANDLING);
     exchange->handler->start(exchange);
