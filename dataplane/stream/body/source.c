@@ -5,15 +5,6 @@
 
 #define FILL_SIZE BUFFER_SMALL_SIZE
 
-bool body_piece_append(struct buffers *buffers, struct piece *piece, struct span more)
-{
-    if (more.size == 0)
-        return true;
-    if (!piece->buffer)
-        *piece = (struct piece){.buffer = buffer_create(buffers, (uint32_t)more.size)};
-    return piece->buffer && piece_append(buffers, piece, more);
-}
-
 bool body_source_add(struct body_source *source, struct buffers *buffers,
                      const struct body_slice *slice)
 {

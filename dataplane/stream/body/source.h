@@ -20,9 +20,6 @@ enum body_fill {
     BODY_FILL_FAILED,
 };
 
-// Appends to a piece that may be empty. Returns false if out of memory.
-bool body_piece_append(struct buffers *buffers, struct piece *piece, struct span more);
-
 // Consumes a slice. Returns false if out of memory.
 bool body_source_add(struct body_source *source, struct buffers *buffers,
                      const struct body_slice *slice);

@@ -1,10 +1,10 @@
-// The start and the end of an exchange, its pauses, its response headers and its request body.
+// The start and the end of an exchange, and its pauses.
 #include <stdlib.h>
 
 #include "base/containers/container.h"
 #include "base/transport/tls/acme_challenges.h"
 #include "dataplane/resilience/deadline.h"
-#include "dataplane/stream/exchange/exchange_priv.h"
+#include "dataplane/stream/exchange/move/move_priv.h"
 #include "dataplane/stream/filter/compress.h"
 
 // A request without valid headers has no route, and gets the chain of its listener.
@@ -27,8 +27,6 @@ void exchange_cancel(struct exchange *exchange, enum refusal reason)
     if (exchange->buffered_request)
         exchange->env->buffering->destroy(exchange);
     claim_release(exchange->env->claims, &exchange->claim);
-    free(stream->script_root);
-    stream->script_root = NULL;
     stream->refusal = (uint8_t)reason;
     if (stream->grpc)
         grpc_reply_settle(stream);
@@ -40,12 +38,11 @@ void exchange_cancel(struct exchange *exchange, enum refusal reason)
     filter_run_done(&exchange->filters, stream);
     if (stream->attempts)
         free(stream->attempts);
-    if (exchange->hops.first.next)
-        hops_destroy(exchange);
-    if (exchange->restart)
-        restart_destroy(exchange);
-    if (exchange->newer_backends)
-        backend_set_release(exchange->newer_backends);
+    if (exchange->restart) {
+        replay_drop(&exchange->restart->body, exchange_memory(exchange));
+        buffers_free(exchange_memory(exchange), exchange->restart, sizeof(struct restart));
+    }
+    exchange_release_trail(exchange);
 }
 
 static void close_stream(struct exchange *exchange, bool complete)
@@ -160,7 +157,6 @@ void exchange_init(struct exchange *exchange, const struct downstream_ops *downs
 {
     memset(exchange, 0, offsetof(struct exchange, upstream) + UPSTREAM_ZEROED_SIZE);
     hops_init(exchange);
-    exchange->filters.chain = NULL;
     exchange->downstream = downstream;
     exchange->origin = origin;
     exchange->stream.attempt = &exchange->upstream.dispatch.attempt;
@@ -189,7 +185,9 @@ void exchange_start(struct exchange *exchange)
     stream->grpc = grpc_is_call(&stream->request);
     if (http_has(&stream->request, HTTP_IF_MATCH)) // also on a route that does not compress
         compress_restore_etags(stream);
-    hops_begin(exchange);
+    exchange_enter_route(
+        exchange, &(struct route_entry){.kind = HOP_REQUEST, .began_ns = stream->times.began_ns},
+        NULL);
 }
 
 enum exchange_half_close exchange_half_close(struct exchange *exchange)
@@ -202,7 +200,7 @@ enum exchange_half_close exchange_half_close(struct exchange *exchange)
     if (exchange->state == EXCHANGE_WAITING)
         return HALF_CLOSE_TOLERATED;
     // A filter has paused the request.
-    exchange->upstream.origin_closed = true;
+    exchange->client_closed = true;
     const struct config_backend *backends = exchange->stream.env->config->backends;
     return exchange->stream.proxied &&
                    backends[exchange->backend].abort_on_close != CONFIG_OVERRIDE_OFF

@@ -165,35 +165,47 @@ struct hop_list {
     uint32_t count;          // after `own`
 };
 
-// Embedded in the codec's stream. The codec fills in `stream.request`, `stream.received_head`,
-// `stream.peer`, `stream.client_address` and `stream.sent_bytes`.
+// Embedded in the codec's stream. The codec fills in `stream.sent`, `stream.peer`,
+// `stream.client_address` and `stream.sent_bytes`. The groups are as in struct http_stream.
+// clang-format off
 struct exchange {
     struct http_stream stream;
-    const struct downstream_ops *downstream;
-    const struct exchange_env *env; // NULL until exchange_bind()
-    const struct handler *handler;  // chosen by routing; NULL: the response is local
-    struct upstream_origin *origin;
-    // One reference, if the request's server is not of its own configuration, or it has migrated.
-    // Its records point to that server.
-    struct backend_set *newer_backends;
-    struct restart *restart; // owned; NULL: it has not started again under a newer configuration
-    struct hop_list hops;
-    struct mirror *mirror; // the copy that collects the request body, or NULL
-    struct body_chain body;
-    struct timer pause_timer; // resumes the filters
-    uint64_t paused_ns;       // when the pause began
-    struct claim claim;
-    struct buffered_request *buffered_request; // NULL: the request body is streamed
-    uint32_t window_bytes;                     // of its HTTP/2 streams; the codec sets its own part
-    uint32_t backend;                          // the index that routing chose, or CONFIG_NONE
-    uint32_t prefix_size;                      // as in struct route_match
-    uint8_t state;                             // enum exchange_state
-    bool body_taken;                           // a handler has begun to read the request body
-    bool drops_body;                           // rerouting has made it a request without a body
+    const struct exchange_env *env; // changes with `stream.binding`; NULL until exchange_bind()
+    FIELD_GROUP(exchange_once, once,
+        const struct downstream_ops *downstream;
+        struct upstream_origin *origin;
+        struct restart *restart; // owned; NULL: it has not started again under a newer configuration
+        struct mirror *mirror;   // the copy that collects the request body, or NULL
+        uint64_t queued_ns;      // since when it has been queued before a restart, or 0
+        struct claim claim;
+        uint32_t window_bytes; // of its HTTP/2 streams; the codec sets its own part
+        uint8_t state;         // enum exchange_state
+        bool was_mirrored;     // a mirror has had its chance to copy the request
+        bool client_closed;    // the client has stopped sending, so a retry may be of no use
+    );
+    FIELD_GROUP(exchange_trail, trail,
+        struct hop_list hops;
+        struct filter_run filters;
+        struct body_chain body;
+        // One reference, if the request's server is not of its own configuration, or it has
+        // migrated. Its records point to that server.
+        struct backend_set *newer_backends;
+        struct buffered_request *buffered_request; // NULL: the request body is streamed
+        struct timer pause_timer;                  // resumes the filters
+        uint64_t paused_ns;                        // when the pause began
+        bool body_taken;                           // a handler has begun to read the request body
+        bool drops_body;                           // rerouting has made it a request without a body
+    );
+    FIELD_GROUP(exchange_routed, routed,
+        const struct handler *handler; // chosen by routing; NULL: the response is local
+        uint32_t backend;              // the index that routing chose, or CONFIG_NONE
+        uint32_t prefix_size;          // as in struct route_match
+    );
+    // These two belong to the handler.
     struct upstream upstream;
-    struct filter_run filters;
     _Alignas(8) uint8_t handler_state[HANDLER_STATE_SIZE];
 };
+// clang-format on
 
 // Returns true between `start` and `stop` of the handler.
 static inline bool exchange_is_handling(const struct exchange *exchange)

@@ -8,16 +8,16 @@ static inline bool exchange_filter_awaits_body(const struct exchange *exchange)
     return exchange->buffered_request && exchange->env->buffering->is_awaited(exchange);
 }
 
-// state.c
-
+// Does nothing if no handler runs.
 void exchange_stop_handler(struct exchange *exchange);
-
-// exchange.c
-
 // Holds the request until `stream.resume_ns`, or with `waits` until a filter wakes it.
 void exchange_pause(struct exchange *exchange, bool waits);
+// Counts an exchange that has ended.
+void exchange_count(struct exchange *exchange);
+// Lists the error or the delay of a request among the recent failures, unless that has been done.
+void exchange_record_failure(struct exchange *exchange);
 
-// routing.c
+// route/
 
 // How a request comes to a route.
 struct route_entry {
@@ -30,12 +30,15 @@ struct route_entry {
     bool names_target;                     // as in struct hop
 };
 
-// Routes the request, and runs its hops. May end the exchange.
-void exchange_enter_route(struct exchange *exchange, const struct route_entry *entry);
+// Routes a request that has no route, and runs its hops. It falls back to `left`, which may be
+// NULL, if it is out of memory. May end the exchange.
+void exchange_enter_route(struct exchange *exchange, const struct route_entry *entry,
+                          const struct config_http_route *left);
+// Runs the hops that are due, from where they have paused, and then starts the handler. May end the
+// exchange.
+void hops_run(struct exchange *exchange);
 // Passes a request whose hops have passed to the handler, or to the local response of its route.
 void exchange_run_route(struct exchange *exchange);
-
-// hops.c
 
 // Appends a copy of `hop`, with a copy of `path`. A hop that moves the request becomes its own hop.
 // Returns false after hops_fail().
@@ -44,8 +47,8 @@ bool hops_add(struct exchange *exchange, const struct hop *hop, struct span path
 void hops_fail(struct exchange *exchange, enum refusal reason);
 // Records that a guard has refused the request on its current route.
 void hops_mark_refused(struct exchange *exchange);
-
-// guards.c
+// Frees the hops, after the filters have ended.
+void hops_destroy(struct exchange *exchange);
 
 // Adds the hops of the rivals of the request's own match.
 void guards_add_rivals(struct exchange *exchange, const struct route_match *match);
@@ -55,60 +58,63 @@ void guards_add_skipped_routes(struct exchange *exchange);
 // refused.
 bool guards_would_serve_refused(struct exchange *exchange,
                                 const struct config_http_route *refused_on);
-
-// server_targets.c
-
 // Adds the targets that the server of the request's route derives.
 void server_targets_add(struct exchange *exchange);
-
-// destination.c
-
 // Adds the guards of the URL in Destination, if the request has that header.
 void destination_add_targets(struct exchange *exchange);
 
-// reroute.c
+// move/
+
+enum move_kind {
+    MOVE_HOP,       // to the route of a reading or of a derived target, for its guards; and back
+    MOVE_REROUTE,   // to another route, also for an error page
+    MOVE_RESTART,   // to the first route of a newer configuration
+    MOVE_MIGRATION, // to the same route of a newer configuration, during the response
+};
+
+struct move {
+    enum move_kind kind;
+    const struct route_entry *entry;       // how the request is routed again, or NULL
+    const struct config_http_route *route; // where it goes without `entry`
+    const struct exchange_env *env;        // the newer configuration, or NULL
+    const struct stream_binding *binding;  // with `env`
+};
+
+// Only this changes the route or the configuration of a request that has them. With `move->entry`,
+// no handler may be running, and it may end the exchange.
+void exchange_move(struct exchange *exchange, const struct move *move);
+// Releases what the trail owns, after the filters have ended.
+void exchange_release_trail(struct exchange *exchange);
+// Makes the log and the metrics describe the next backend of the request, and no earlier one.
+void exchange_forget_backend(struct exchange *exchange);
 
 // Enters the current route again, as a GET without a body.
 void reroute_as_get(struct exchange *exchange);
-// Like hops_take_error_page(), for the refusal of an authentication server, whose challenge the
-// client still gets.
+// Returns true if it has passed a local error to the route of its error page.
+bool hops_take_error_page(struct exchange *exchange, uint16_t status);
+// The same for the refusal of an authentication server, whose challenge the client still gets.
 bool reroute_refusal(struct exchange *exchange, const struct http_message *refusal);
 
-// Returns true if a request that has moved is still complete, and no response has led it there.
-bool hops_can_restore_request(const struct exchange *exchange);
-// Sets the request of `stream` to the one that the client has sent.
-void hops_get_original(const struct exchange *exchange, struct http_stream *stream);
+// The next three need hops_have_moved().
 
-// restart.c
+// Stops the handler of a diverted response. Returns true if the request is now on its new route.
+bool hops_leave_response(struct exchange *exchange);
+// Applies the status and the headers that earlier hops have kept.
+void hops_edit_response(struct exchange *exchange, struct http_message *response,
+                        struct header_edits *edits);
+// Restores the client's request, for the log or for a restart.
+void hops_restore_request(struct exchange *exchange);
 
-// Returns true if an earlier route may have copied the request.
-bool restart_was_mirrored(const struct exchange *exchange);
-void restart_destroy(struct exchange *exchange);
-
-// local_reply.c
+// reply/
 
 // Sends a whole local response. Returns false if it cannot be serialized.
 bool local_reply_send(struct exchange *exchange, const struct config_answer *answer);
-
 // Sends the whole response of a filter. Returns false if it cannot be serialized.
 bool local_reply_send_filters(struct exchange *exchange, const struct filter_reply *reply);
-
-// acme_reply.c
-
 // Returns true if the request was a CA's validation request, and has been answered.
 bool acme_reply_send(struct exchange *exchange);
-
-// grpc_reply.c
-
 // Ends a gRPC call with the status for `answer` and the stream's error reason, also if its response
 // has begun. Returns false if the stream must be reset.
 bool grpc_reply_send(struct exchange *exchange, const struct config_answer *answer);
 // Gives a call that has ended without `grpc-status` the status that its client sees.
 void grpc_reply_settle(struct http_stream *stream);
-
-// metrics.c
-
-// Counts an exchange that has ended.
-void exchange_count(struct exchange *exchange);
-// Lists the error or the delay of a request among the recent failures, unless that has been done.
-void exchange_record_failure(struct exchange *exchange);

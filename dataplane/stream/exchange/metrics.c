@@ -94,7 +94,8 @@ void exchange_count(struct exchange *exchange)
     if (!exchange->stream.is_fragment)
         rank_request(&exchange->stream, now_ns);
     transport_note_server_time(exchange->stream.env->transport,
-                               elapsed_ns(times->asked_ns, times->answered_ns));
+                               elapsed_ns(exchange->stream.server_times.asked_ns,
+                                          exchange->stream.server_times.answered_ns));
     const struct config_http_route *route = exchange->stream.route;
     if (!route) {
         stats_add(&counters->listeners[listener].slow, was_slow);

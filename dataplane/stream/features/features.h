@@ -79,3 +79,8 @@
     X(replace)           \
     X(esi)               \
     X(compression)
+
+// More such members, for what has happened once and for all: they also outlast a restart.
+#define FEATURE_ONCE_FACTS(X) \
+    X(signatures)             \
+    X(client_tags)

@@ -57,13 +57,14 @@ static struct access_facts facts_of(const struct http_stream *stream)
 {
     uint64_t now_ns = http_stream_now_ns(stream);
     const struct http_stream_times *times = &stream->times;
-    uint64_t ready_ns = times->connected_ns ? times->connected_ns : times->asked_ns;
+    const struct http_server_times *server = &stream->server_times;
+    uint64_t ready_ns = server->connected_ns ? server->connected_ns : server->asked_ns;
     return (struct access_facts){
         .ended_ns = now_ns,
         .head_ns = elapsed_ns(times->began_ns, times->whole_ns),
-        .waiting_ns = elapsed_ns(times->whole_ns, times->asked_ns ? times->asked_ns : now_ns),
-        .connect_ns = elapsed_ns(times->asked_ns, times->connected_ns),
-        .first_byte_ns = elapsed_ns(ready_ns, times->answered_ns),
+        .waiting_ns = elapsed_ns(times->whole_ns, server->asked_ns ? server->asked_ns : now_ns),
+        .connect_ns = elapsed_ns(server->asked_ns, server->connected_ns),
+        .first_byte_ns = elapsed_ns(ready_ns, server->answered_ns),
         .whole_ns = elapsed_ns(times->began_ns, now_ns),
         .received_bytes = stream->received_head.size + stream->body_bytes,
         .sent_bytes = stream->sent_bytes,

@@ -132,7 +132,7 @@ void compress_restore_etags(struct http_stream *stream)
     struct http_message *request = &stream->request;
     if (http_signs_headers(request))
         return;
-    stream->compression.holds_date_tag |=
+    stream->client_tags.holds_date_tag |=
         restore_date(request, HTTP_IF_NONE_MATCH, HTTP_IF_MODIFIED_SINCE, "If-Modified-Since");
     if (!http_has(request, HTTP_RANGE))
         restore_date(request, HTTP_IF_MATCH, HTTP_IF_UNMODIFIED_SINCE, "If-Unmodified-Since");
@@ -146,7 +146,7 @@ void compress_restore_etags(struct http_stream *stream)
             struct span suffix = span_of_string(http_etag_suffixes[coding]);
             if (span_has_text(http_value(request, field), http_etag_suffixes[coding]) &&
                 remove_suffix(request, field, suffix))
-                stream->compression.held |= (uint8_t)(1U << coding);
+                stream->client_tags.held |= (uint8_t)(1U << coding);
         }
     }
 }
@@ -167,10 +167,10 @@ void compress_tag_not_modified(const struct http_stream *stream,
                                struct header_edits *edits)
 {
     const struct http_message *request = &stream->request;
-    uint32_t held = stream->compression.held;
+    uint32_t held = stream->client_tags.held;
     bool omits_suffix = compress_config(stream)->weak_etag == CONFIG_ON ||
                         span_has_text(header_first_value(request, NULL, HTTP_IF_NONE_MATCH), "W/");
-    if (stream->compression.holds_date_tag && !http_has(response, HTTP_ETAG))
+    if (stream->client_tags.holds_date_tag && !http_has(response, HTTP_ETAG))
         add_date_tag(header_first_value(request, NULL, HTTP_IF_MODIFIED_SINCE), edits);
     else if (held)
         edit_etag(response, held & 1U << coding ? coding : (enum config_coding)__builtin_ctz(held),

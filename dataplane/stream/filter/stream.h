@@ -63,72 +63,111 @@ struct http_peer {
 
 // When the stream reached each point; 0: it did not.
 struct http_stream_times {
-    uint64_t began_ns;     // first byte of the request
-    uint64_t whole_ns;     // end of the request headers
-    uint64_t asked_ns;     // start of the last attempt
-    uint64_t connected_ns; // new connection of the last attempt
-    uint64_t answered_ns;  // response headers from the server
+    uint64_t began_ns; // first byte of the request
+    uint64_t whole_ns; // end of the request headers
     // Since when the client has waited for Weir. It is 0 while the request's body is incomplete.
     uint64_t ready_ns;
     uint64_t responded_ns; // response headers to the client
 };
 
-struct http_stream {
-    const struct filter_env *env;
-    const struct config_listener *listener;
-    const struct config_http_route *route; // NULL: none matched
-    struct http_peer peer;
-    struct ip_address client_address; // the peer, or the client that trusted proxies name
-    struct http_message request;      // incomplete if `times.whole_ns` is 0
-    struct span received_head;        // the request's header block as it arrived
-    struct span original_path;        // before normalization; empty: unchanged, or not needed
-    struct route_captures captures;
-    struct hop *hop; // whose filters are running; otherwise that of `route`
-    // If rerouting has changed the target or the method, these two have what the client sent.
-    // `request` and `received_head` are then the changed request.
-    const struct http_message *original_request; // or NULL
-    struct span original_target;                 // with its query; or empty
+// When the last attempt at a server reached each point; 0: it did not.
+struct http_server_times {
+    uint64_t asked_ns;     // its start
+    uint64_t connected_ns; // its new connection
+    uint64_t answered_ns;  // response headers from the server
+};
 
-    bool proxied;                     // the handler is a backend, not a local response
-    const struct backend *backend;    // NULL until the request is handed to one
-    const struct attempt *attempt;    // the servers that were tried
-    uint64_t deadline_ns;             // for the whole response, or DEADLINE_NONE
-    uint64_t resume_ns;               // set by filter_pause() and filter_wait()
-    const struct filter_reply *reply; // set by filter_reply()
-    struct filter_mark *marks;        // the latest, or NULL
-    struct identity *identity;        // one reference; NULL: the client is not authenticated
-    struct attempt_log *attempt_log;  // NULL: attempts are not recorded
-    char *attempts;                   // owned: see attempt_list_add()
-    const char *cache_reason;         // static: why the response was not cached, or NULL
-    const struct receipts *receipts;  // from an older configuration, or NULL
+// Declares fields that are used by their own names, and all together as `struct type name`.
+#define FIELD_GROUP(type, name, ...) \
+    union {                          \
+        struct {                     \
+            __VA_ARGS__              \
+        };                           \
+        struct type {                \
+            __VA_ARGS__              \
+        } name;                      \
+    }
 
 #define STREAM_FACTS(name) struct name##_facts name;
-    FEATURE_FACTS(STREAM_FACTS)
-#undef STREAM_FACTS
 
-    // Set while `response-headers` apply.
-    const struct http_message *response;
-    const struct header_edits *response_edits;
-    char *script_root; // owned: `cgi.root` without symbolic links, or NULL
-
-    struct http_stream_times times;
-    uint64_t body_bytes; // of the request so far, without framing
-    uint64_t sent_bytes; // of the response so far, with headers and framing
-    uint16_t status;     // sent to the client; 0: none yet
-    uint8_t refusal;     // enum refusal: the reason for the response and the log
-    uint8_t delay;       // enum cause: why it was slow, unless an attempt or an error explains that
-    uint8_t tries;       // attempts at all backends
-    uint8_t cache;       // enum cache_result
-    bool body_ended;     // `request_body` has, or has had, the last slice
-    bool is_recorded;    // see exchange_record_failure()
-    bool is_fragment;    // the request comes from an ESI include
-    bool local;          // the response is Weir's own
-    bool grpc;           // the request is a gRPC call; the next three fields need this
-    bool grpc_open;      // its response has begun, and can end with trailers at any point
-    bool client_deadline;     // `deadline_ns` comes from its `grpc-timeout`
-    uint8_t grpc_status;      // enum grpc_status
-    char id[REQUEST_ID_SIZE]; // generated request ID; starts with 0 if there is none
+// Every field is in the group of its lifetime. A request that moves to another route or
+// configuration resets whole groups, and nothing is copied field by field (exchange/move/move.c).
+// clang-format off
+struct http_stream {
+    // What the client sent. While a reroute has changed the target or the method, this is the
+    // changed request, and the client's is set aside for the log and for a restart.
+    FIELD_GROUP(stream_sent, sent,
+        struct http_message request; // incomplete if `times.whole_ns` is 0
+        struct span received_head;   // the request's header block as it arrived
+        struct span original_path;   // before normalization; empty: unchanged, or not needed
+        bool is_fragment;            // the request comes from an ESI include
+        bool grpc;                   // the request is a gRPC call
+    );
+    // The connection as one configuration sees it. A move to a newer one replaces this group.
+    FIELD_GROUP(stream_binding, binding,
+        const struct filter_env *env;
+        const struct config_listener *listener;
+        struct http_peer peer;
+        struct ip_address client_address; // the peer, or the client that trusted proxies name
+    );
+    // What a request has or does only once. No move resets it, so it must not point into a
+    // configuration.
+    FIELD_GROUP(stream_once, once,
+        struct http_stream_times times;
+        uint64_t deadline_ns; // for the whole response, or DEADLINE_NONE; a reroute sets it anew
+        const struct receipts *receipts; // from an older configuration, or NULL
+        const struct attempt *attempt;   // the servers that were tried
+        char *attempts;                  // owned: see attempt_list_add()
+        uint64_t sent_bytes;             // of the response so far, with headers and framing
+        char id[REQUEST_ID_SIZE];        // generated request ID; starts with 0 if there is none
+        uint16_t status;                 // sent to the client; 0: none yet
+        uint8_t delay; // enum cause: why it was slow, unless an attempt or an error explains that
+        bool is_recorded;     // see exchange_record_failure()
+        bool client_deadline; // `deadline_ns` comes from the `grpc-timeout` of a call
+        FEATURE_ONCE_FACTS(STREAM_FACTS)
+    );
+    // What its routes so far have made of it. A reroute keeps this, because a login or a rate limit
+    // of an earlier route still counts. A restart resets it.
+    FIELD_GROUP(stream_trail, trail,
+        struct hop *hop; // whose filters are running; otherwise that of `route`
+        // If rerouting has changed the target or the method, these two have what the client sent.
+        const struct http_message *original_request; // or NULL
+        struct span original_target;                 // with its query; or empty
+        const struct backend *backend;    // NULL until the request is handed to one
+        uint64_t resume_ns;               // set by filter_pause() and filter_wait()
+        const struct filter_reply *reply; // set by filter_reply()
+        struct filter_mark *marks;        // the latest, or NULL
+        struct identity *identity;        // one reference; NULL: the client is not authenticated
+        struct attempt_log *attempt_log;  // NULL: attempts are not recorded
+        const char *cache_reason;         // static: why the response was not cached, or NULL
+        char *script_root;                // owned: `cgi.root` without symbolic links, or NULL
+        // These two are set while `response-headers` apply.
+        const struct http_message *response;
+        const struct header_edits *response_edits;
+        struct http_server_times server_times;
+        uint64_t body_bytes; // of the request so far, without framing
+        FEATURE_FACTS(STREAM_FACTS)
+        uint8_t tries;       // attempts at all backends
+        bool body_ended;     // `request_body` has, or has had, the last slice
+        bool grpc_open;      // a call's response has begun, and can end with trailers at any point
+        uint8_t grpc_status; // enum grpc_status, of a call
+    );
+    // What the current route has made of it. A reroute and a restart reset this.
+    FIELD_GROUP(stream_routed, routed,
+        const struct config_http_route *route; // NULL: none matched
+        struct route_captures captures;
+        uint8_t refusal; // enum refusal: the reason for the response and the log
+        uint8_t cache;   // enum cache_result
+        bool proxied;    // the handler is a backend, not a local response
+        bool local;      // the response is Weir's own
+    );
 };
+// clang-format on
+_Static_assert(sizeof(struct http_stream) ==
+                   sizeof(struct stream_sent) + sizeof(struct stream_binding) +
+                       sizeof(struct stream_once) + sizeof(struct stream_trail) +
+                       sizeof(struct stream_routed),
+               "a new field belongs in the group of its lifetime");
 
 // Returns the time between two points, or 0 unless both were reached.
 static inline uint64_t elapsed_ns(uint64_t from_ns, uint64_t to_ns)

@@ -91,14 +91,9 @@ static bool keep_body(struct upstream *upstream, const struct body_slice *slice)
     struct filter_reply *reply = &fetch_of(upstream)->public.reply;
     struct buffers *buffers = upstream_buffers(upstream);
     struct piece data = slice->data;
-    bool kept = data.size == 0 || reply->message.status < 300;
-    if (!kept && reply->body.size + data.size <= BODY_SIZE_MAX) {
-        uint8_t *first = reply->body.buffer ? NULL : piece_create(buffers, data.size, &reply->body);
-        if (first)
-            memcpy(first, piece_span(&data).data, data.size);
-        kept =
-            first || (reply->body.buffer && piece_append(buffers, &reply->body, piece_span(&data)));
-    }
+    bool kept = data.size == 0 || reply->message.status < 300 ||
+                (reply->body.size + data.size <= BODY_SIZE_MAX &&
+                 body_piece_append(buffers, &reply->body, piece_span(&data)));
     piece_drop(buffers, &data);
     return kept;
 }

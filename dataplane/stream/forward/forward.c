@@ -200,9 +200,9 @@ void forward_record(struct exchange *exchange, const struct upstream *upstream)
 {
     struct http_stream *stream = &exchange->stream;
     stream->tries = upstream->tries;
-    stream->times.asked_ns = upstream->asked_ns;
-    stream->times.connected_ns = upstream->connected_ns;
-    stream->times.answered_ns = upstream->answered_ns;
+    stream->server_times.asked_ns = upstream->asked_ns;
+    stream->server_times.connected_ns = upstream->connected_ns;
+    stream->server_times.answered_ns = upstream->answered_ns;
 }
 
 static bool buffers_request(const struct exchange *exchange)
@@ -218,6 +218,8 @@ static void start(struct exchange *exchange)
     struct upstream *upstream = &exchange->upstream;
     forward_init(exchange, upstream, &forward_ops, exchange->backend);
     exchange->stream.backend = upstream->dispatch.backend;
+    upstream->origin_closed = exchange->client_closed;
+    upstream->dispatch.waiter.entry.since_ns = exchange->queued_ns;
     if (!upstream->body_ended && (exchange->buffered_request || buffers_request(exchange))) {
         buffered_request_start(exchange, !buffers_request(exchange));
         return;
@@ -259,7 +261,7 @@ static bool send_body(struct exchange *exchange, const struct body_slice *slice)
 static enum exchange_half_close half_close(struct exchange *exchange)
 {
     struct upstream *upstream = &exchange->upstream;
-    upstream->origin_closed = true;
+    upstream->origin_closed = exchange->client_closed = true;
     if (exchange->stream.backend->config->abort_on_close == CONFIG_OVERRIDE_OFF)
         return HALF_CLOSE_IGNORED;
     bool awaits_retry = !upstream->codec && upstream->dispatch.attempt.runs > 0;

@@ -154,3 +154,12 @@ void body_piece_consume(struct buffers *buffers, struct piece *piece, size_t siz
     if (piece->size == 0)
         piece_drop(buffers, piece);
 }
+
+bool body_piece_append(struct buffers *buffers, struct piece *piece, struct span more)
+{
+    if (more.size == 0)
+        return true;
+    if (!piece->buffer)
+        *piece = (struct piece){.buffer = buffer_create(buffers, (uint32_t)more.size)};
+    return piece->buffer && piece_append(buffers, piece, more);
+}

@@ -115,8 +115,10 @@ static inline struct buffers *body_buffers(const struct exchange *exchange)
     return transport_buffers(exchange->stream.env->transport);
 }
 
-// In these two, an empty piece has no buffer.
+// In these three, an empty piece has no buffer.
 
+// Appends a copy of `more` to a piece. Returns false if out of memory.
+bool body_piece_append(struct buffers *buffers, struct piece *piece, struct span more);
 // Moves `*more` to the end of a piece. Returns false if out of memory.
 bool body_piece_move(struct buffers *buffers, struct piece *piece, struct piece *more);
 // Removes the first bytes of a piece.

@@ -1,25 +1,18 @@
 // The status and the headers that a rerouted request keeps for its final response.
 #include "base/log.h"
 #include "dataplane/stream/exchange/move/move_priv.h"
+#include "dataplane/stream/exchange/reply/error_reply.h"
 
 // What nginx keeps of a response with X-Accel-Redirect.
-const char *const accel_kept_headers[] = {"Content-Type",
-                                          "Content-Disposition",
-                                          "Cache-Control",
-                                          "Expires",
-                                          "Accept-Ranges",
-                                          "Set-Cookie",
-                                          NULL};
+static const char *const accel_kept_headers[] = {"Content-Type",
+                                                 "Content-Disposition",
+                                                 "Cache-Control",
+                                                 "Expires",
+                                                 "Accept-Ranges",
+                                                 "Set-Cookie",
+                                                 NULL};
 
-bool copy(struct exchange *exchange, struct span text, struct piece *piece)
-{
-    uint8_t *bytes = piece_create(exchange_memory(exchange), (uint32_t)text.size, piece);
-    if (bytes)
-        memcpy(bytes, text.data, text.size);
-    return bytes != NULL;
-}
-
-void log_failure(const struct exchange *exchange, const char *cause)
+void reroute_log_failure(const struct exchange *exchange, const char *cause)
 {
     static struct log_limit limit = LOG_LIMIT(1, 10 * NANOSECONDS_PER_SECOND);
     const struct config_http_route *route = exchange->stream.route;
@@ -27,16 +20,17 @@ void log_failure(const struct exchange *exchange, const char *cause)
                 LOG_STRING("route", route ? route->name : "-"), LOG_STRING("cause", cause));
 }
 
-void drop_kept(struct exchange *exchange, uint32_t count)
+void reroute_drop_kept(struct exchange *exchange, uint32_t count)
 {
     struct reroute *state = exchange->hops.reroute;
     while (state->kept_count > count)
         piece_drop(exchange_memory(exchange), &state->kept[--state->kept_count].value);
 }
 
-enum error keep_headers(struct exchange *exchange, const struct http_message *response,
-                        const char *const *names)
+enum error reroute_keep_headers(struct exchange *exchange, const struct http_message *response,
+                                bool is_redirect)
 {
+    const char *const *names = is_redirect ? accel_kept_headers : error_reply_kept_headers;
     struct reroute *state = exchange->hops.reroute;
     for (const char *const *name = names; *name; name++) {
         const struct http_field *field = NULL;
@@ -44,13 +38,14 @@ enum error keep_headers(struct exchange *exchange, const struct http_message *re
             if (field->value_size == 0)
                 continue;
             if (state->kept_count == KEPT_HEADERS_MAX) {
-                log_failure(exchange, "the response has more than 32 headers to keep");
+                reroute_log_failure(exchange, "the response has more than 32 headers to keep");
                 return ERROR_FULL;
             }
             struct kept_header *kept = &state->kept[state->kept_count];
-            kept->name = *name;
-            kept->describes_content = names == accel_kept_headers && field->id != HTTP_SET_COOKIE;
-            if (!copy(exchange, http_value(response, field), &kept->value))
+            *kept = (struct kept_header){
+                .name = *name, .describes_content = is_redirect && field->id != HTTP_SET_COOKIE};
+            if (!body_piece_append(exchange_memory(exchange), &kept->value,
+                                   http_value(response, field)))
                 return ERROR_NO_MEMORY;
             state->kept_count++;
         }

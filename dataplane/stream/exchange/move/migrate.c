@@ -104,10 +104,9 @@ void exchange_migrate(struct exchange *exchange, const struct exchange_env *env,
         exchange->backend = find_namesake(old, env, LEDGER_BACKEND, exchange->backend);
     for (struct hop *hop = &exchange->hops.first; hop; hop = hop->next)
         hop->route = hop == exchange->hops.own ? route : NULL;
-    stream->route = route;
-    stream->listener = listener;
-    stream->env = env->filters;
-    exchange->env = env;
-    backend_set_acquire(env->backends);
-    backend_set_release(old->backends);
+    struct stream_binding binding = stream->binding;
+    binding.env = env->filters;
+    binding.listener = listener;
+    const struct move move = {MOVE_MIGRATION, .route = route, .env = env, .binding = &binding};
+    exchange_move(exchange, &move);
 }

@@ -1,4 +1,4 @@
-// What a request takes along when it moves. Only a request that has moved allocates it.
+// Shared by the files that move a request. Only a request that moves allocates these structs.
 #pragma once
 
 #include "dataplane/stream/exchange/exchange_priv.h"
@@ -13,8 +13,7 @@ struct kept_header {
 
 // All pieces are owned, and may be empty.
 struct reroute {
-    struct http_message original; // the client's request
-    struct span original_head, original_path;
+    struct stream_sent original; // the client's request
     struct piece original_target;
     struct piece head;     // the bytes of the changed request
     struct piece redirect; // the X-Accel-Redirect of the response that is being discarded
@@ -37,34 +36,24 @@ struct restart {
     struct replay body; // as far as the codec has delivered it
     bool has_body;      // no handler has taken `body` yet
     bool body_ended;
-    bool was_mirrored;
-};
-
-// Where a request goes next.
-struct move {
-    struct span target; // empty: unchanged
-    uint32_t first;     // the route at which matching starts, or CONFIG_NONE
-    bool as_get;
-    bool follows_response;
-    bool is_expanded, is_listener_page; // as in struct route_entry
-    bool is_error_page;
-    bool hands_over; // the error page is the real action of a deny route
 };
 
 // retarget.c
 
-// Returns NULL if out of memory.
-struct reroute *ensure_state(struct exchange *exchange);
+// Returns `exchange->hops.reroute`, or NULL if it is out of memory for one.
+struct reroute *reroute_ensure_state(struct exchange *exchange);
 // Makes a piece of `path` and the request's query. Returns false if out of memory.
-bool join_query(struct exchange *exchange, struct span path, struct piece *target);
-enum refusal change_request(struct exchange *exchange, const struct move *move);
+bool reroute_join_query(struct exchange *exchange, struct span path, struct piece *target);
+// Gives the request this target, unless that is empty. With `as_get`, it loses its body.
+enum refusal reroute_change_request(struct exchange *exchange, struct span target, bool as_get);
+// Returns the request that the client has sent.
+const struct stream_sent *hops_get_original(struct exchange *exchange);
 
 // kept_headers.c
 
-extern const char *const accel_kept_headers[];
-
-bool copy(struct exchange *exchange, struct span text, struct piece *piece);
-void log_failure(const struct exchange *exchange, const char *cause);
-enum error keep_headers(struct exchange *exchange, const struct http_message *response,
-                        const char *const *names);
-void drop_kept(struct exchange *exchange, uint32_t count);
+// Keeps those headers of a response that outlast its error page, or with `is_redirect` its
+// X-Accel-Redirect.
+enum error reroute_keep_headers(struct exchange *exchange, const struct http_message *response,
+                                bool is_redirect);
+void reroute_drop_kept(struct exchange *exchange, uint32_t count); // all but the first `count`
+void reroute_log_failure(const struct exchange *exchange, const char *cause);

@@ -9,65 +9,69 @@
 
 #define REROUTES_MAX 10U
 
+// Where a request goes next.
+struct reroute_plan {
+    struct span target; // empty: unchanged
+    uint32_t first;     // the route at which matching starts, or CONFIG_NONE
+    bool as_get;
+    bool follows_response;
+    bool is_expanded, is_listener_page; // as in struct route_entry
+    bool is_error_page;
+    bool hands_over; // the error page is the real action of a deny route
+};
+
 static bool is_body_spent(const struct exchange *exchange)
 {
     return exchange->body_taken && http_has_body(&exchange->stream.request);
 }
 
 // The handler has stopped.
-static void move_request(struct exchange *exchange, const struct move *move)
+static void move_request(struct exchange *exchange, const struct reroute_plan *plan)
 {
     struct http_stream *stream = &exchange->stream;
-    struct reroute *state = ensure_state(exchange);
-    CHECK(exchange->state == EXCHANGE_ROUTING);
+    struct reroute *state = reroute_ensure_state(exchange);
     enum refusal refusal = state ? REFUSAL_NONE : REFUSAL_NO_MEMORY;
     if (state && ++state->count > REROUTES_MAX)
         refusal = REFUSAL_REROUTE_LOOP;
-    else if (state && (move->target.size > 0 || move->as_get))
-        refusal = change_request(exchange, move);
+    else if (state && (plan->target.size > 0 || plan->as_get))
+        refusal = reroute_change_request(exchange, plan->target, plan->as_get);
     if (refusal != REFUSAL_NONE) {
-        log_failure(exchange, refusal_help(refusal));
+        reroute_log_failure(exchange, refusal_help(refusal));
         bool by_server =
             state && state->redirect.buffer && refusal == (enum refusal)HTTP_FAULT_TARGET;
         exchange_refuse(exchange, by_server ? REFUSAL_NO_ROUTE : refusal);
         return;
     }
     piece_drop(exchange_memory(exchange), &state->redirect);
-    state->follows_response |= move->follows_response;
-    if (exchange->mirror)
-        exchange->env->mirroring->abandon(exchange);
-    exchange->handler = NULL;
-    exchange->prefix_size = 0;
-    stream->captures = (struct route_captures){.path = NULL};
-    stream->refusal = REFUSAL_NONE;
-    stream->cache = CACHE_RESULT_NONE;
-    stream->deadline_ns = DEADLINE_NONE;
-    stream->client_deadline = stream->local = false;
-    if (move->follows_response) // stops the request body
+    state->follows_response |= plan->follows_response;
+    stream->deadline_ns = DEADLINE_NONE; // only the timeout of the last route applies
+    stream->client_deadline = false;
+    if (plan->follows_response) // stops the request body
         exchange->downstream->flow(exchange);
     const struct config_http_route *routes = stream->env->config->http_routes;
     uint8_t overrides = stream->hop->waived | (stream->route ? stream->route->overrides : 0);
     // Neither an earlier response nor the upload of a held body counts against the timeout.
-    bool restarts_timeout = move->follows_response || exchange->buffered_request;
-    bool is_refused = !move->hands_over && hops_refused_on(exchange);
-    bool names_target = move->hands_over || (move->target.size > 0 && !move->is_expanded);
+    bool restarts_timeout = plan->follows_response || exchange->buffered_request;
+    bool is_refused = !plan->hands_over && hops_refused_on(exchange);
+    bool names_target = plan->hands_over || (plan->target.size > 0 && !plan->is_expanded);
     const struct route_entry entry = {
-        .kind = !move->is_error_page ? HOP_REROUTE
+        .kind = !plan->is_error_page ? HOP_REROUTE
                 : is_refused         ? HOP_REFUSAL_PAGE
                                      : HOP_ERROR_PAGE,
-        .first = move->first == CONFIG_NONE ? NULL : &routes[move->first],
+        .first = plan->first == CONFIG_NONE ? NULL : &routes[plan->first],
         .began_ns = restarts_timeout ? http_stream_now_ns(stream) : stream->times.began_ns,
         .overrides = is_refused && !names_target ? 0 : overrides,
-        .is_expanded = move->is_expanded,
-        .is_listener_page = move->is_listener_page,
+        .is_expanded = plan->is_expanded,
+        .is_listener_page = plan->is_listener_page,
         .names_target = names_target,
     };
-    exchange_enter_route(exchange, &entry);
+    exchange_move(exchange, &(struct move){.kind = MOVE_REROUTE, .entry = &entry});
 }
 
 void reroute_as_get(struct exchange *exchange)
 {
-    move_request(exchange, &(struct move){.first = exchange->stream.route->index, .as_get = true});
+    move_request(exchange,
+                 &(struct reroute_plan){.first = exchange->stream.route->index, .as_get = true});
 }
 
 // Returns true if the path of a target has a variable. Its query does not count.
@@ -79,33 +83,33 @@ static bool has_variable_path(const struct text_template *template)
 }
 
 static void follow_template(struct exchange *exchange, const struct text_template *path,
-                            struct move move)
+                            struct reroute_plan plan)
 {
     exchange_stop_handler(exchange);
-    move.is_expanded = path && has_variable_path(path);
-    if (path && !exchange_expand_target(exchange, path, &move.target))
+    plan.is_expanded = path && has_variable_path(path);
+    if (path && !exchange_expand_target(exchange, path, &plan.target))
         exchange_refuse(exchange, (enum refusal)HTTP_FAULT_TARGET);
     else
-        move_request(exchange, &move);
+        move_request(exchange, &plan);
 }
 
 void exchange_reroute(struct exchange *exchange, const struct text_template *path, uint32_t first)
 {
-    follow_template(exchange, path, (struct move){.first = first});
+    follow_template(exchange, path, (struct reroute_plan){.first = first});
 }
 
 void exchange_reroute_path(struct exchange *exchange, struct span path, bool keeps_overrides)
 {
     struct buffers *buffers = exchange_memory(exchange);
     struct piece target;
-    if (!join_query(exchange, path, &target)) {
+    if (!reroute_join_query(exchange, path, &target)) {
         exchange_refuse(exchange, REFUSAL_NO_MEMORY);
         return;
     }
     exchange_stop_handler(exchange);
-    move_request(exchange, &(struct move){.target = piece_span(&target),
-                                          .first = CONFIG_NONE,
-                                          .is_expanded = !keeps_overrides});
+    move_request(exchange, &(struct reroute_plan){.target = piece_span(&target),
+                                                  .first = CONFIG_NONE,
+                                                  .is_expanded = !keeps_overrides});
     piece_drop(buffers, &target);
 }
 
@@ -155,7 +159,7 @@ bool hops_take_error_page(struct exchange *exchange, uint16_t status)
     const struct text_template *path;
     const struct config_error_page *page =
         exchange->state == EXCHANGE_ROUTING ? find_page(exchange, status, &path) : NULL;
-    struct reroute *state = page ? ensure_state(exchange) : NULL;
+    struct reroute *state = page ? reroute_ensure_state(exchange) : NULL;
     if (!state)
         return false;
     state->has_error_page = true;
@@ -166,13 +170,14 @@ bool hops_take_error_page(struct exchange *exchange, uint16_t status)
                                                      : 0;
     if (state->status != 0) // the client's conditions are not about the page
         http_remove_fields(&exchange->stream.request, HTTP_CONDITIONS);
-    follow_template(exchange, path,
-                    (struct move){.first = page->reroute.route,
-                                  .as_get = path || (state->status != 0 && is_body_spent(exchange)),
-                                  .follows_response = true,
-                                  .is_listener_page = !is_own_page(exchange->stream.route, page),
-                                  .is_error_page = true,
-                                  .hands_over = hands_over(exchange, page)});
+    follow_template(
+        exchange, path,
+        (struct reroute_plan){.first = page->reroute.route,
+                              .as_get = path || (state->status != 0 && is_body_spent(exchange)),
+                              .follows_response = true,
+                              .is_listener_page = !is_own_page(exchange->stream.route, page),
+                              .is_error_page = true,
+                              .hands_over = hands_over(exchange, page)});
     return true;
 }
 
@@ -180,7 +185,7 @@ bool reroute_refusal(struct exchange *exchange, const struct http_message *refus
 {
     const struct text_template *path;
     if (exchange->state != EXCHANGE_ROUTING || !find_page(exchange, refusal->status, &path) ||
-        !ensure_state(exchange) || keep_headers(exchange, refusal, error_reply_kept_headers))
+        !reroute_ensure_state(exchange) || reroute_keep_headers(exchange, refusal, false))
         return false;
     exchange->stream.reply = NULL;
     return hops_take_error_page(exchange, refusal->status);
@@ -189,16 +194,17 @@ bool reroute_refusal(struct exchange *exchange, const struct http_message *refus
 enum error reroute_response(struct exchange *exchange, const struct http_message *response,
                             const struct http_field *redirect)
 {
-    struct reroute *state = ensure_state(exchange);
+    struct reroute *state = reroute_ensure_state(exchange);
     if (!state)
         return ERROR_NO_MEMORY;
     uint32_t count = state->kept_count;
-    enum error error =
-        keep_headers(exchange, response, redirect ? accel_kept_headers : error_reply_kept_headers);
-    if (!error && redirect && !copy(exchange, http_value(response, redirect), &state->redirect))
+    enum error error = reroute_keep_headers(exchange, response, redirect != NULL);
+    if (!error && redirect &&
+        !body_piece_append(exchange_memory(exchange), &state->redirect,
+                           http_value(response, redirect)))
         error = ERROR_NO_MEMORY;
     if (error) {
-        drop_kept(exchange, count); // another server may be tried
+        reroute_drop_kept(exchange, count); // another server may be tried
         return error;
     }
     exchange_set_state(exchange, EXCHANGE_DIVERTING);
@@ -226,7 +232,7 @@ bool reroute_wants_response(const struct exchange *exchange, const struct http_m
 
 enum error reroute_unconditionally(struct exchange *exchange)
 {
-    struct reroute *state = ensure_state(exchange);
+    struct reroute *state = reroute_ensure_state(exchange);
     if (!state)
         return ERROR_NO_MEMORY;
     exchange_set_state(exchange, EXCHANGE_DIVERTING);
@@ -239,21 +245,22 @@ static void repeat_unconditionally(struct exchange *exchange)
     struct http_stream *stream = &exchange->stream;
     exchange->hops.reroute->drops_conditions = false;
     http_remove_fields(&stream->request, HTTP_CONDITIONS);
-    move_request(exchange, &(struct move){.first = stream->route->index, .follows_response = true});
+    move_request(exchange,
+                 &(struct reroute_plan){.first = stream->route->index, .follows_response = true});
 }
 
 static void follow_redirect(struct exchange *exchange, struct span value)
 {
     const struct config *config = exchange->stream.env->config;
-    struct move move = {value, CONFIG_NONE, .as_get = true, .follows_response = true,
-                        .is_expanded = true};
+    struct reroute_plan plan = {value, CONFIG_NONE, .as_get = true, .follows_response = true,
+                                .is_expanded = true};
     for (uint32_t i = 0; value.data[0] == '@' && i < config->http_route_count; i++) {
         const struct config_http_route *route = &config->http_routes[i];
         if (config_route_is_named(route) &&
             span_equal(span_of(value.data + 1, value.size - 1), span_of_string(route->name)))
-            move = (struct move){.first = i, .follows_response = true};
+            plan = (struct reroute_plan){.first = i, .follows_response = true};
     }
-    move_request(exchange, &move);
+    move_request(exchange, &plan);
 }
 
 bool hops_leave_response(struct exchange *exchange)
@@ -272,9 +279,4 @@ bool hops_leave_response(struct exchange *exchange)
     else
         follow_redirect(exchange, piece_span(&state->redirect));
     return true;
-}
-
-bool hops_can_restore_request(const struct exchange *exchange)
-{
-    return !exchange->hops.reroute->follows_response && !exchange->drops_body;
 }

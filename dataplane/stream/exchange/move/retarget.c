@@ -3,7 +3,7 @@
 #include "dataplane/stream/exchange/move/move_priv.h"
 #include "dataplane/stream/exchange/route/match.h"
 
-struct reroute *ensure_state(struct exchange *exchange)
+struct reroute *reroute_ensure_state(struct exchange *exchange)
 {
     if (exchange->hops.reroute)
         return exchange->hops.reroute;
@@ -11,13 +11,11 @@ struct reroute *ensure_state(struct exchange *exchange)
     if (!state)
         return NULL;
     memset(state, 0, offsetof(struct reroute, kept));
-    state->original = exchange->stream.request;
-    state->original_head = exchange->stream.received_head;
-    state->original_path = exchange->stream.original_path;
+    state->original = exchange->stream.sent;
     return exchange->hops.reroute = state;
 }
 
-bool join_query(struct exchange *exchange, struct span path, struct piece *target)
+bool reroute_join_query(struct exchange *exchange, struct span path, struct piece *target)
 {
     const struct http_message *request = &exchange->stream.request;
     uint32_t size = request->query.at > 0 ? request->query.size + 1U : 0;
@@ -35,9 +33,8 @@ static enum refusal retarget(struct exchange *exchange, struct span target, bool
                              struct piece *head)
 {
     struct http_stream *stream = &exchange->stream;
-    size_t size =
-        (exchange->hops.reroute ? exchange->hops.reroute->original_head : stream->received_head)
-            .size;
+    const struct reroute *state = exchange->hops.reroute;
+    size_t size = (state ? &state->original : &stream->sent)->received_head.size;
     uint8_t *bytes = piece_create(exchange_memory(exchange),
                                   (uint32_t)http_retarget_capacity(size, target.size), head);
     if (!bytes)
@@ -49,43 +46,41 @@ static enum refusal retarget(struct exchange *exchange, struct span target, bool
     return (enum refusal)fault;
 }
 
-enum refusal change_request(struct exchange *exchange, const struct move *move)
+enum refusal reroute_change_request(struct exchange *exchange, struct span target, bool as_get)
 {
     struct http_stream *stream = &exchange->stream;
     struct http_message *request = &stream->request;
     struct reroute *state = exchange->hops.reroute;
-    struct span target = move->target, path = http_path(request);
+    struct span path = http_path(request);
     if (!state->original_target.buffer &&
-        !join_query(exchange, stream->original_path.size > 0 ? stream->original_path : path,
-                    &state->original_target))
+        !reroute_join_query(exchange, stream->original_path.size > 0 ? stream->original_path : path,
+                            &state->original_target))
         return REFUSAL_NO_MEMORY;
     if (target.size == 0) // the query directly follows the path
         target = span_of(path.data, path.size + (request->query.at > 0 && request->path.size > 0
                                                      ? request->query.size + 1U
                                                      : 0));
     struct piece head;
-    enum refusal refusal = retarget(exchange, target, move->as_get, &head);
+    enum refusal refusal = retarget(exchange, target, as_get, &head);
     if (refusal != REFUSAL_NONE)
         return refusal;
-    if (move->as_get)
+    if (as_get)
         http_remove_fields(request,
                            HTTP_FIELD_BIT(HTTP_EXPECT) | HTTP_FIELD_BIT(HTTP_CONTENT_LENGTH));
-    exchange->drops_body |= move->as_get;
-    if (move->as_get && exchange->buffered_request)
+    exchange->drops_body |= as_get;
+    if (as_get && exchange->buffered_request)
         exchange->env->buffering->destroy(exchange);
     piece_drop(exchange_memory(exchange), &state->head);
     state->head = head;
     stream->received_head = piece_span(&head);
     stream->original_path = span_of(NULL, 0);
-    stream->original_request = &state->original;
+    stream->original_request = &state->original.request;
     stream->original_target = piece_span(&state->original_target);
     return REFUSAL_NONE;
 }
 
-// Not inlined, so that its large frame is off the stack while the next route runs.
-__attribute__((noinline)) bool exchange_expand_target(struct exchange *exchange,
-                                                      const struct text_template *template,
-                                                      struct span *target)
+bool exchange_expand_target(struct exchange *exchange, const struct text_template *template,
+                            struct span *target)
 {
     struct http_stream *stream = &exchange->stream;
     struct header_edits edits;
@@ -101,17 +96,15 @@ enum refusal exchange_match_path(struct exchange *exchange, struct span path,
                                  const struct config_http_route *first, struct route_match *match)
 {
     struct http_stream *stream = &exchange->stream;
-    const struct http_message request = stream->request;
-    const struct span original_path = stream->original_path;
+    const struct stream_sent own = stream->sent;
     struct piece target, head;
-    if (!join_query(exchange, path, &target))
+    if (!reroute_join_query(exchange, path, &target))
         return REFUSAL_NO_MEMORY;
     enum refusal refusal = retarget(exchange, piece_span(&target), false, &head);
     if (refusal == REFUSAL_NONE) {
         stream->original_path = span_of(NULL, 0);
-        exchange_match(exchange, first, match);
-        stream->request = request;
-        stream->original_path = original_path;
+        routing_match(exchange->env->router, stream, first, match);
+        stream->sent = own;
         piece_drop(exchange_memory(exchange), &head);
         refusal = match->refused ? (enum refusal)HTTP_FAULT_TARGET : REFUSAL_NONE;
     }
@@ -119,25 +112,26 @@ enum refusal exchange_match_path(struct exchange *exchange, struct span path,
     return refusal;
 }
 
-void hops_get_original(const struct exchange *exchange, struct http_stream *stream)
+const struct stream_sent *hops_get_original(struct exchange *exchange)
 {
-    struct reroute *state = exchange->hops.reroute;
-    state->original.field_count = exchange->stream.request.field_count; // both have the same array
-    state->original.known = exchange->stream.request.known;
-    stream->request = state->original;
-    stream->received_head = state->original_head;
-    stream->original_path = state->original_path;
+    const struct stream_sent *current = &exchange->stream.sent;
+    if (!hops_have_moved(exchange))
+        return current;
+    struct stream_sent *original = &exchange->hops.reroute->original;
+    original->request.field_count = current->request.field_count; // both have the same array
+    original->request.known = current->request.known;
+    return original;
 }
 
 void hops_restore_request(struct exchange *exchange)
 {
     struct reroute *state = exchange->hops.reroute;
     struct http_stream *stream = &exchange->stream;
-    hops_get_original(exchange, stream);
+    stream->sent = *hops_get_original(exchange);
     stream->captures = (struct route_captures){.path = NULL};
     stream->original_request = NULL;
     stream->original_target = span_of(NULL, 0);
-    drop_kept(exchange, 0);
+    reroute_drop_kept(exchange, 0);
     piece_drop(exchange_memory(exchange), &state->original_target);
     piece_drop(exchange_memory(exchange), &state->head);
     piece_drop(exchange_memory(exchange), &state->redirect);

@@ -24,13 +24,9 @@ static struct hop *append(struct exchange *exchange, const struct hop *hop, stru
     if (!added)
         return NULL;
     *added = *hop;
-    if (path.size > 0) {
-        uint8_t *bytes = piece_create(exchange_memory(exchange), (uint32_t)path.size, &added->path);
-        if (!bytes) {
-            buffers_free(exchange_memory(exchange), added, sizeof(*added));
-            return NULL;
-        }
-        memcpy(bytes, path.data, path.size);
+    if (!body_piece_append(exchange_memory(exchange), &added->path, path)) {
+        buffers_free(exchange_memory(exchange), added, sizeof(*added));
+        return NULL;
     }
     return exchange->hops.last = exchange->hops.last->next = added;
 }
@@ -89,6 +85,5 @@ void hops_destroy(struct exchange *exchange)
         piece_drop(exchange_memory(exchange), &hop->path);
         buffers_free(exchange_memory(exchange), hop, sizeof(*hop));
     }
-    hops->due = NULL;
     hops_init(exchange);
 }

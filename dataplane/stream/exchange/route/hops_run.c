@@ -1,6 +1,11 @@
 // Runs the hops that are due, and responds to a request that one of them refuses.
 #include "dataplane/stream/exchange/exchange_priv.h"
 
+static void visit(struct exchange *exchange, const struct config_http_route *route)
+{
+    exchange_move(exchange, &(struct move){.kind = MOVE_HOP, .route = route});
+}
+
 // The filters see another route only while their hooks run. A response is that of the request's own
 // route.
 static enum filter_verdict run_guards(struct exchange *exchange, struct hop *hop)
@@ -11,13 +16,13 @@ static enum filter_verdict run_guards(struct exchange *exchange, struct hop *hop
         return filter_respond(stream, REFUSAL_NO_ROUTE);
     if (hop->guards & CONFIG_GUARD_DENY)
         return FILTER_RESPOND;
-    stream->route = hop->route;
+    visit(exchange, hop->route);
     stream->hop = hop;
     if (!hops->run)
         hops->run = filter_run_add_guards(&exchange->filters, exchange->env->chains, stream);
     enum filter_verdict verdict = hops->run ? filter_run_request_headers(hops->run, stream)
                                             : filter_respond(stream, REFUSAL_NO_MEMORY);
-    stream->route = hops->own->route;
+    visit(exchange, hops->own->route);
     stream->hop = hops->own;
     return verdict;
 }
@@ -54,9 +59,9 @@ static void hand_refusal_to(struct exchange *exchange, const struct hop *hop)
     }
     if (keeps_route)
         return;
-    stream->route = route;
+    visit(exchange, route);
     if (!filter_run_reroute(&exchange->filters, exchange->env->chains, stream)) {
-        stream->route = own; // its chain may still be in place
+        visit(exchange, own); // its chain may still be in place
         return;
     }
     router_capture(exchange->env->router, route, (struct reading){hop_path(hop), hop->steps},

@@ -10,12 +10,6 @@ void routing_match(struct router *router, struct http_stream *stream,
     router_find(router, &request, match);
 }
 
-void exchange_match(struct exchange *exchange, const struct config_http_route *first,
-                    struct route_match *match)
-{
-    routing_match(exchange->env->router, &exchange->stream, first, match);
-}
-
 struct span routing_hash_key(const struct http_stream *stream, enum config_hash_by by,
                              const char *name)
 {

@@ -22,10 +22,6 @@ static inline struct route_request route_request_of(struct http_stream *stream,
 }
 
 // Matches the stream's request against the routes from `first` on, which may be NULL.
-void exchange_match(struct exchange *exchange, const struct config_http_route *first,
-                    struct route_match *match);
-
-// The same for a stream that belongs to no exchange.
 void routing_match(struct router *router, struct http_stream *stream,
                    const struct config_http_route *first, struct route_match *match);
 // Returns the part of a request that `hash-by` names, or the client's address if it has none such.

@@ -106,12 +106,11 @@ static __attribute__((noinline)) bool add_hops(struct exchange *exchange,
     return true;
 }
 
-void exchange_enter_route(struct exchange *exchange, const struct route_entry *entry)
+void exchange_enter_route(struct exchange *exchange, const struct route_entry *entry,
+                          const struct config_http_route *left)
 {
     struct http_stream *stream = &exchange->stream;
-    const struct config_http_route *left = stream->route;
     const struct filter_chains *chains = exchange->env->chains;
-    stream->route = NULL;
     bool has_entered = add_hops(exchange, entry);
     if (has_entered) {
         choose_handler(exchange, entry);
@@ -126,25 +125,6 @@ void exchange_enter_route(struct exchange *exchange, const struct route_entry *e
         exchange_refuse(exchange, REFUSAL_NO_MEMORY);
     else
         hops_run(exchange);
-}
-
-void hops_begin(struct exchange *exchange)
-{
-    exchange_enter_route(
-        exchange,
-        &(struct route_entry){.kind = HOP_REQUEST, .began_ns = exchange->stream.times.began_ns});
-}
-
-// The log and the metrics describe the last backend of a rerouted request.
-static void forget_backend(struct exchange *exchange)
-{
-    struct http_stream *stream = &exchange->stream;
-    bool origin_closed = exchange->upstream.origin_closed;
-    memset(&exchange->upstream, 0, UPSTREAM_ZEROED_SIZE);
-    exchange->upstream.origin_closed = origin_closed;
-    stream->backend = NULL;
-    stream->tries = 0;
-    stream->times.asked_ns = stream->times.connected_ns = stream->times.answered_ns = 0;
 }
 
 static void add_server_targets(struct exchange *exchange)
@@ -175,12 +155,16 @@ static void start_handler(struct exchange *exchange)
             exchange_refuse(exchange, REFUSAL_BODY_SPENT);
             return;
         }
-        if (exchange->stream.backend)
-            forget_backend(exchange);
+        if (exchange->stream.backend) {
+            exchange_forget_backend(exchange);
+            exchange->queued_ns = 0; // that wait was for the earlier backend
+        }
         exchange->body_taken = true;
         if (route && route->mirror.percent > 0 && !exchange->env->observer &&
-            !restart_was_mirrored(exchange))
+            !exchange->was_mirrored) {
+            exchange->was_mirrored = true;
             exchange->env->mirroring->begin(exchange);
+        }
     }
     exchange_set_state(exchange, EXCHANGE_HANDLING);
     exchange->handler->start(exchange);

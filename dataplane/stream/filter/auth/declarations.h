@@ -14,7 +14,10 @@ struct authentication_facts {
     const char *result;                                   // static: one word, or NULL
     const struct config_authentication *accepted_by;      // NULL: no entry admitted the client
     const struct config_authentication *page_accepted_by; // the same of a fragment's page
-    // The request has used up its single-use signature. This stays if the request starts again.
-    bool spent_url_signature, spent_request_signature;
     bool sets_cookie; // the response has a cookie from an authentication server
+};
+
+// The single-use signatures that the request has used up.
+struct signatures_facts {
+    bool spent_url_signature, spent_request_signature;
 };

@@ -123,7 +123,7 @@ static const char *check_signature(const struct auth_check *check,
 static enum auth_result accept_once(struct auth_check *check, const struct signature *signature,
                                     uint64_t now_s)
 {
-    struct authentication_facts *facts = &check->stream->authentication;
+    struct signatures_facts *facts = &check->stream->signatures;
     bool *is_spent = check->config->method == CONFIG_AUTH_SIGNED_URL
                          ? &facts->spent_url_signature
                          : &facts->spent_request_signature;
