@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "dataplane/stream/exchange/body/chain.h"
 
 #define BLOCK_BYTES        65536U       // written to the file at once
 #define RESPONSE_BYTES_MAX (1ULL << 30) // of one file, because a response may be endless
@@ -273,15 +274,10 @@ void body_queue_set_storage(struct body_queue *queue, enum body_queue_storage st
 
 bool body_queue_push(struct body_queue *queue, struct piece data)
 {
-    if (!data.buffer)
-        return true;
-    if (!queue->tail.buffer && data.size > 0) {
-        queue->tail = data;
+    bool was_empty = !queue->tail.buffer;
+    bool kept = body_piece_move(buffers_of(queue), &queue->tail, &data);
+    if (was_empty && queue->tail.buffer)
         piece_keep(buffers_of(queue), &queue->tail);
-        return true;
-    }
-    bool kept = data.size == 0 || piece_append(buffers_of(queue), &queue->tail, piece_span(&data));
-    piece_drop(buffers_of(queue), &data);
     return kept;
 }
 

@@ -35,7 +35,7 @@ static struct buffered_request *ensure_state(struct exchange *exchange)
         return exchange->buffered_request;
     struct body_queue *queue = body_queue_create(exchange, BODY_QUEUE_REQUEST_FILE);
     struct buffered_request *self =
-        queue ? buffers_allocate(exchange_scratch(exchange)->buffers, sizeof(*self)) : NULL;
+        queue ? buffers_allocate(exchange_memory(exchange), sizeof(*self)) : NULL;
     if (self)
         *self = (struct buffered_request){.queue = queue};
     else if (queue)
@@ -136,7 +136,7 @@ void buffered_request_destroy(struct exchange *exchange)
         exchange->stream.body_bytes = self->size; // for the log
     exchange->buffered_request = NULL;
     body_queue_destroy(self->queue);
-    buffers_free(exchange_scratch(exchange)->buffers, self, sizeof(*self));
+    buffers_free(exchange_memory(exchange), self, sizeof(*self));
 }
 
 bool buffered_request_add(struct exchange *exchange, const struct body_slice *slice)

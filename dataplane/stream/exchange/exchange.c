@@ -29,7 +29,7 @@ void exchange_cancel(struct exchange *exchange, enum refusal reason)
     claim_release(exchange->env->claims, &exchange->claim);
     stream->refusal = (uint8_t)reason;
     if (stream->grpc)
-        grpc_reply_settle(stream);
+        grpc_reply_settle(stream, stream->status);
     if (hops_have_moved(exchange))
         hops_restore_request(exchange);
     exchange_count(exchange);

@@ -8,6 +8,11 @@ static inline bool exchange_filter_awaits_body(const struct exchange *exchange)
     return exchange->buffered_request && exchange->env->buffering->is_awaited(exchange);
 }
 
+static inline bool exchange_body_is_spent(const struct exchange *exchange)
+{
+    return exchange->body_taken && http_has_body(&exchange->stream.request);
+}
+
 // Does nothing if no handler runs.
 void exchange_stop_handler(struct exchange *exchange);
 // Holds the request until `stream.resume_ns`, or with `waits` until a filter wakes it.
@@ -43,7 +48,8 @@ void exchange_run_route(struct exchange *exchange);
 // Appends a copy of `hop`, with a copy of `path`. A hop that moves the request becomes its own hop.
 // Returns false after hops_fail().
 bool hops_add(struct exchange *exchange, const struct hop *hop, struct span path);
-// Makes hops_run() refuse the request before any further guard runs. The first reason counts.
+// Makes hops_run() refuse the request before any further guard runs. The first reason counts,
+// and REFUSAL_NONE changes nothing.
 void hops_fail(struct exchange *exchange, enum refusal reason);
 // Records that a guard has refused the request on its current route.
 void hops_mark_refused(struct exchange *exchange);
@@ -117,4 +123,4 @@ bool acme_reply_send(struct exchange *exchange);
 // has begun. Returns false if the stream must be reset.
 bool grpc_reply_send(struct exchange *exchange, const struct config_answer *answer);
 // Gives a call that has ended without `grpc-status` the status that its client sees.
-void grpc_reply_settle(struct http_stream *stream);
+void grpc_reply_settle(struct http_stream *stream, uint16_t http_status);

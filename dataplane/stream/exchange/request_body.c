@@ -5,7 +5,7 @@
 void exchange_drop_body(struct exchange *exchange, const struct body_slice *slice)
 {
     if (slice->data.buffer)
-        buffer_release(exchange_scratch(exchange)->buffers, slice->data.buffer);
+        buffer_release(exchange_memory(exchange), slice->data.buffer);
 }
 
 bool exchange_filter_body(struct exchange *exchange, const struct body_slice *slice)

@@ -146,7 +146,7 @@ static bool derive_request(struct fetch *fetch, struct buffers *buffers)
 struct filter_fetch *filter_fetch_start(const struct filter_fetch *request)
 {
     struct exchange *exchange = exchange_of_stream(request->stream);
-    struct buffers *buffers = exchange_scratch(exchange)->buffers;
+    struct buffers *buffers = exchange_memory(exchange);
     struct fetch *fetch = buffers_allocate(buffers, sizeof(*fetch));
     if (!fetch)
         return NULL;

@@ -146,7 +146,7 @@ static void schedule(struct mirror *mirror)
 static bool is_overloaded(const struct exchange *exchange)
 {
     return transport_is_full(exchange->stream.env->transport) ||
-           memory_is_short(buffers_usage(exchange_scratch(exchange)->buffers));
+           memory_is_short(buffers_usage(exchange_memory(exchange)));
 }
 
 static void mirror_begin(struct exchange *exchange)

@@ -126,7 +126,7 @@ static bool create_page(struct exchange *exchange, enum body_coding template, ui
 {
     const struct http_stream *stream = &exchange->stream;
     const struct http_message *request = http_stream_original(stream);
-    struct buffers *buffers = exchange_scratch(exchange)->buffers;
+    struct buffers *buffers = exchange_memory(exchange);
     struct esi_page *page = buffers_allocate(buffers, sizeof(*page));
     if (!page)
         return false;

@@ -18,14 +18,13 @@ struct reroute {
     struct piece head;     // the bytes of the changed request
     struct piece redirect; // the X-Accel-Redirect of the response that is being discarded
     uint16_t due_error;    // or its status, if that has an error page
-    uint16_t error_status; // that led to the error page
+    uint16_t error_status; // that led to the error page; a request is rerouted to only one
     uint16_t status;       // replaces that of the final response; 0: none
     uint8_t refusal;       // enum refusal: what led to the error page
     uint8_t count;
     bool drops_conditions; // the request is repeated without them
     bool follows_response; // a response or an error has moved the request
-    bool has_error_page;   // a request is rerouted to only one
-    bool sends_page;       // the response is that page
+    bool sends_page;       // the response is the error page
     uint32_t kept_count;
     struct kept_header kept[KEPT_HEADERS_MAX]; // not zeroed
 };

@@ -20,11 +20,6 @@ struct reroute_plan {
     bool hands_over; // the error page is the real action of a deny route
 };
 
-static bool is_body_spent(const struct exchange *exchange)
-{
-    return exchange->body_taken && http_has_body(&exchange->stream.request);
-}
-
 // The handler has stopped.
 static void move_request(struct exchange *exchange, const struct reroute_plan *plan)
 {
@@ -122,7 +117,7 @@ static const struct config_error_page *find_page(const struct exchange *exchange
     bool is_invalid = stream->refusal != REFUSAL_NONE && stream->refusal <= REFUSAL_OF_FAULTS;
     if (stream->times.whole_ns == 0 || is_invalid || stream->refusal == REFUSAL_NO_MEMORY ||
         stream->grpc || stream->request.method == HTTP_CONNECT ||
-        (exchange->hops.reroute && exchange->hops.reroute->has_error_page))
+        exchange_error_status(exchange) != 0)
         return NULL;
     const struct config_error_page *page = error_reply_page(exchange, status, path);
     return page && !page->file ? page : NULL;
@@ -149,9 +144,7 @@ static bool hands_over(const struct exchange *exchange, const struct config_erro
 
 uint16_t exchange_error_status(const struct exchange *exchange)
 {
-    return exchange->hops.reroute && exchange->hops.reroute->has_error_page
-               ? exchange->hops.reroute->error_status
-               : 0;
+    return hops_have_moved(exchange) ? exchange->hops.reroute->error_status : 0;
 }
 
 bool hops_take_error_page(struct exchange *exchange, uint16_t status)
@@ -162,7 +155,6 @@ bool hops_take_error_page(struct exchange *exchange, uint16_t status)
     struct reroute *state = page ? reroute_ensure_state(exchange) : NULL;
     if (!state)
         return false;
-    state->has_error_page = true;
     state->error_status = status;
     state->refusal = exchange->stream.refusal;
     state->status = page->new_status                 ? page->new_status
@@ -170,14 +162,14 @@ bool hops_take_error_page(struct exchange *exchange, uint16_t status)
                                                      : 0;
     if (state->status != 0) // the client's conditions are not about the page
         http_remove_fields(&exchange->stream.request, HTTP_CONDITIONS);
-    follow_template(
-        exchange, path,
-        (struct reroute_plan){.first = page->reroute.route,
-                              .as_get = path || (state->status != 0 && is_body_spent(exchange)),
-                              .follows_response = true,
-                              .is_listener_page = !is_own_page(exchange->stream.route, page),
-                              .is_error_page = true,
-                              .hands_over = hands_over(exchange, page)});
+    follow_template(exchange, path,
+                    (struct reroute_plan){
+                        .first = page->reroute.route,
+                        .as_get = path || (state->status != 0 && exchange_body_is_spent(exchange)),
+                        .follows_response = true,
+                        .is_listener_page = !is_own_page(exchange->stream.route, page),
+                        .is_error_page = true,
+                        .hands_over = hands_over(exchange, page)});
     return true;
 }
 

@@ -53,7 +53,7 @@ void error_reply_describe(struct exchange *exchange, struct error_reply *reply,
     header_edits_add(edits, HTTP_SET, "Content-Type", span_of_string(reply->content_type));
     exchange->stream.local = true;
     if (!http_has_body(response))
-        piece_drop(exchange_scratch(exchange)->buffers, &reply->body);
+        piece_drop(exchange_memory(exchange), &reply->body);
 }
 
 // RFC 9110 section 15.5: these headers tell a client how to go on after the status.

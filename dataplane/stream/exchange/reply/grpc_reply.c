@@ -31,10 +31,10 @@ static enum grpc_status status_of_error(const struct http_stream *stream, uint16
     }
 }
 
-void grpc_reply_settle(struct http_stream *stream)
+void grpc_reply_settle(struct http_stream *stream, uint16_t http_status)
 {
     if (stream->grpc_status == GRPC_NO_STATUS)
-        stream->grpc_status = (uint8_t)status_of_error(stream, stream->status);
+        stream->grpc_status = (uint8_t)status_of_error(stream, http_status);
 }
 
 static size_t write_message(const struct http_stream *stream, const struct config_answer *answer,
@@ -93,8 +93,7 @@ static bool send_trailers(struct exchange *exchange, struct span status, struct 
 bool grpc_reply_send(struct exchange *exchange, const struct config_answer *answer)
 {
     struct http_stream *stream = &exchange->stream;
-    if (stream->grpc_status == GRPC_NO_STATUS)
-        stream->grpc_status = (uint8_t)status_of_error(stream, answer->status);
+    grpc_reply_settle(stream, answer->status);
     char status[4], text[MESSAGE_SIZE];
     snprintf(status, sizeof(status), "%u", stream->grpc_status);
     struct span message = span_of(text, write_message(stream, answer, text));

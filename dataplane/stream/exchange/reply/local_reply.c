@@ -44,7 +44,7 @@ static bool send_whole(struct exchange *exchange, const struct http_message *res
     exchange->stream.local = true;
     if (exchange_send_headers(exchange, response, edits) == ERROR_NONE)
         return exchange_send_body(exchange, &(struct body_slice){.data = body, .end = true});
-    piece_drop(exchange_scratch(exchange)->buffers, &body);
+    piece_drop(exchange_memory(exchange), &body);
     return false;
 }
 

@@ -198,9 +198,7 @@ static enum refusal take_target(struct exchange *exchange, const struct derived_
 
 void exchange_add_target(struct exchange *exchange, const struct derived_target *target)
 {
-    enum refusal refusal = take_target(exchange, target, true);
-    if (refusal != REFUSAL_NONE)
-        hops_fail(exchange, refusal);
+    hops_fail(exchange, take_target(exchange, target, true));
 }
 
 bool exchange_target_is_guarded(struct exchange *exchange, const struct derived_target *target)
@@ -221,10 +219,7 @@ void guards_add_rivals(struct exchange *exchange, const struct route_match *matc
 void guards_add_skipped_routes(struct exchange *exchange)
 {
     static const struct derived_target request = {.kind = TARGET_EXPANDED};
-    enum refusal refusal =
-        take_path(exchange, &request, http_path(&exchange->stream.request), true);
-    if (refusal != REFUSAL_NONE)
-        hops_fail(exchange, refusal);
+    hops_fail(exchange, take_path(exchange, &request, http_path(&exchange->stream.request), true));
 }
 
 static bool serves_fixed_files(const struct exchange *exchange)

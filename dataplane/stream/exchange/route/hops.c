@@ -6,7 +6,8 @@
 void hops_fail(struct exchange *exchange, enum refusal reason)
 {
     struct hop_list *hops = &exchange->hops;
-    CHECK(reason != REFUSAL_NONE);
+    if (reason == REFUSAL_NONE)
+        return;
     if (hops->own->reason == REFUSAL_NONE)
         hops->own->reason = (uint8_t)reason;
     hops->due = hops->own;

@@ -151,7 +151,7 @@ static void start_handler(struct exchange *exchange)
     if (!hops_may_proceed(exchange))
         return;
     if (forwards) {
-        if (exchange->body_taken && http_has_body(&exchange->stream.request)) {
+        if (exchange_body_is_spent(exchange)) {
             exchange_refuse(exchange, REFUSAL_BODY_SPENT);
             return;
         }
