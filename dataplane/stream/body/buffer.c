@@ -50,7 +50,7 @@ static void add_link(struct exchange *exchange, const struct http_message *respo
     if ((!may_spill && limit.rate_bytes == 0) || !http_has_body(response) || stream->grpc ||
         response->body == HTTP_BODY_TUNNEL || (stream->local && response->status >= 400))
         return;
-    struct buffered_response *self = buffers_allocate(body_buffers(exchange), sizeof(*self));
+    struct buffered_response *self = buffers_allocate(exchange_memory(exchange), sizeof(*self));
     if (!self)
         return;
     *self = (struct buffered_response){.queue = body_queue_create(exchange, BODY_QUEUE_MEMORY),
@@ -63,7 +63,7 @@ static void add_link(struct exchange *exchange, const struct http_message *respo
     if (self->queue)
         body_chain_append(exchange, &self->link, &body_filter_buffer);
     else
-        buffers_free(body_buffers(exchange), self, sizeof(*self));
+        buffers_free(exchange_memory(exchange), self, sizeof(*self));
 }
 
 static void destroy(struct body_link *link)
@@ -71,8 +71,8 @@ static void destroy(struct body_link *link)
     struct buffered_response *self = (struct buffered_response *)link;
     timer_cancel(transport_timers(body_transport(&self->link)), &self->timer);
     body_queue_destroy(self->queue);
-    piece_drop(body_buffers(link->exchange), &self->trailers);
-    buffers_free(body_buffers(link->exchange), self, sizeof(*self));
+    piece_drop(exchange_memory(link->exchange), &self->trailers);
+    buffers_free(exchange_memory(link->exchange), self, sizeof(*self));
 }
 
 // Returns the size of the next slice by the client's window and the bandwidth limit.
@@ -168,21 +168,15 @@ static bool is_transparent(const struct body_link *link)
     return !self->spills && passes_directly(self);
 }
 
-static bool is_cgi(const struct config *config, uint32_t backend)
-{
-    return backend != CONFIG_NONE &&
-           config_protocol_is_cgi(config->backends[backend].connections.protocol);
-}
-
 static enum body_need need(const struct config *config, const struct config_listener *listener,
                            const struct config_http_route *route)
 {
     if (route && route->bandwidth.rate_bytes > 0)
         return BODY_REQUIRED;
-    bool buffers = is_cgi(config, route ? route->backend : listener->backend) ||
+    bool buffers = backend_is_cgi(config, route ? route->backend : listener->backend) ||
                    (route && route->buffering.response == CONFIG_BUFFERING_ON);
     for (uint32_t i = 0; route && i < route->split_count; i++)
-        buffers |= is_cgi(config, route->split[i].backend);
+        buffers |= backend_is_cgi(config, route->split[i].backend);
     return buffers ? BODY_OPTIONAL : BODY_UNUSED;
 }
 

@@ -7,8 +7,7 @@ struct buffered_request {
     struct body_queue *queue;
     uint64_t began_ns;
     uint64_t size;       // received so far
-    uint64_t hold_limit; // of the filter that holds the body; 0: none does
-    bool awaited;        // that filter waits for more
+    uint64_t hold_limit; // of the filter that holds the body
     bool requested;      // the codec has been asked for the body
     bool forwards;       // handler_forward has started
     bool streams;        // the upstream request starts before the body ends
@@ -87,18 +86,9 @@ bool buffered_request_hold(struct http_stream *stream, uint64_t limit, struct fi
         return true;
     }
     self->hold_limit = limit;
-    self->awaited = !gather(self, body);
-    return !self->awaited;
-}
-
-static bool buffered_request_is_held(const struct exchange *exchange)
-{
-    return exchange->buffered_request->hold_limit > 0;
-}
-
-static bool buffered_request_is_awaited(const struct exchange *exchange)
-{
-    return exchange->buffered_request->awaited && exchange->state != EXCHANGE_DRAINING;
+    exchange->body_held = true;
+    exchange->body_awaited = !gather(self, body);
+    return !exchange->body_awaited;
 }
 
 static void buffered_request_receive(struct exchange *exchange)
@@ -119,7 +109,7 @@ void buffered_request_start(struct exchange *exchange, bool streams)
         exchange_refuse(exchange, REFUSAL_NO_MEMORY);
         return;
     }
-    CHECK(!self->forwards && !self->awaited);
+    CHECK(!self->forwards && !exchange->body_awaited);
     self->began_ns = http_stream_now_ns(&exchange->stream);
     self->forwards = true;
     self->streams = streams;
@@ -132,9 +122,10 @@ void buffered_request_start(struct exchange *exchange, bool streams)
 void buffered_request_destroy(struct exchange *exchange)
 {
     struct buffered_request *self = exchange->buffered_request;
-    if (buffered_request_is_held(exchange))
+    if (exchange->body_held)
         exchange->stream.body_bytes = self->size; // for the log
     exchange->buffered_request = NULL;
+    exchange->body_held = exchange->body_awaited = false;
     body_queue_destroy(self->queue);
     buffers_free(exchange_memory(exchange), self, sizeof(*self));
 }
@@ -150,8 +141,8 @@ bool buffered_request_add(struct exchange *exchange, const struct body_slice *sl
 static uint32_t buffered_request_window(const struct exchange *exchange)
 {
     const struct buffered_request *self = exchange->buffered_request;
-    bool reads = self->forwards ? !self->received
-                                : buffered_request_is_awaited(exchange) && !holds_enough(self);
+    bool is_awaited = exchange->body_awaited && exchange->state != EXCHANGE_DRAINING;
+    bool reads = self->forwards ? !self->received : is_awaited && !holds_enough(self);
     return reads ? body_queue_window(self->queue) : 0;
 }
 
@@ -168,7 +159,7 @@ static enum refusal send_slice(struct exchange *exchange, uint32_t max, bool *se
     enum refusal refusal = body_queue_take(self->queue, max, &slice.data);
     slice.end = self->received && body_queue_is_empty(self->queue);
     *sent = slice.data.buffer || slice.end;
-    if (*sent && buffered_request_is_held(exchange) && !exchange_filter_body(exchange, &slice))
+    if (*sent && exchange->body_held && !exchange_filter_body(exchange, &slice))
         return (enum refusal)exchange->stream.refusal;
     return *sent && !upstream_send_body(&exchange->upstream, &slice) ? REFUSAL_NO_MEMORY : refusal;
 }
@@ -181,7 +172,8 @@ static enum refusal prepare_upstream(struct exchange *exchange)
     if (self->received) {
         stream->request.body = HTTP_BODY_LENGTH;
         stream->request.body_size = self->size;
-    } else if (stream->request.body != HTTP_BODY_LENGTH && exchange_uses_cgi(exchange)) {
+    } else if (stream->request.body != HTTP_BODY_LENGTH &&
+               backend_is_cgi(stream->env->config, exchange->backend)) {
         return REFUSAL_TEMP_FILE; // the server needs the length
     }
     // The upload does not count against the deadline, or a server would be blamed for it.
@@ -229,8 +221,6 @@ bool buffered_request_flow(struct exchange *exchange)
 }
 
 const struct buffering_hooks buffering_hooks = {
-    .is_held = buffered_request_is_held,
-    .is_awaited = buffered_request_is_awaited,
     .receive = buffered_request_receive,
     .add = buffered_request_add,
     .window = buffered_request_window,

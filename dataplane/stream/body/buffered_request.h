@@ -25,17 +25,17 @@ bool buffered_request_flow(struct exchange *exchange);
 bool buffered_request_is_collecting(const struct exchange *exchange);
 void buffered_request_destroy(struct exchange *exchange);
 
-static inline bool exchange_uses_cgi(const struct exchange *exchange)
+static inline bool backend_is_cgi(const struct config *config, uint32_t backend)
 {
-    const struct config_backend *backend =
-        &exchange->stream.env->config->backends[exchange->backend];
-    return config_protocol_is_cgi(backend->connections.protocol);
+    return backend != CONFIG_NONE &&
+           config_protocol_is_cgi(config->backends[backend].connections.protocol);
 }
 
 // Returns true if a body to or from `exchange->backend` is buffered.
 static inline bool exchange_buffers(const struct exchange *exchange,
                                     enum config_buffering_mode mode)
 {
-    return mode == CONFIG_BUFFERING_AUTO ? exchange_uses_cgi(exchange)
-                                         : mode == CONFIG_BUFFERING_ON;
+    return mode == CONFIG_BUFFERING_AUTO
+               ? backend_is_cgi(exchange->stream.env->config, exchange->backend)
+               : mode == CONFIG_BUFFERING_ON;
 }

@@ -24,8 +24,8 @@ static void destroy(struct body_link *link)
 {
     struct compressed_body *body = body_of(link);
     for (uint32_t i = 0; i < body->slice_count; i++)
-        piece_drop(body_buffers(link->exchange), &body->slices[i]);
-    piece_drop(body_buffers(link->exchange), &body->trailers);
+        piece_drop(exchange_memory(link->exchange), &body->slices[i]);
+    piece_drop(exchange_memory(link->exchange), &body->trailers);
     compress_job_destroy(&body->job);
 }
 
@@ -43,7 +43,7 @@ static enum compress_result compress_slice(struct compressed_body *body, struct 
     slice->size = (uint32_t)input.size;
     if (slice->size > 0)
         return result;
-    piece_drop(body_buffers(body->link.exchange), slice);
+    piece_drop(exchange_memory(body->link.exchange), slice);
     memmove(slice, slice + 1, --body->slice_count * sizeof(*slice));
     return result == COMPRESS_HUNGRY ? COMPRESS_MORE : result;
 }
@@ -63,7 +63,7 @@ static enum refusal flow(struct body_link *link)
             return REFUSAL_NO_MEMORY;
     }
     for (uint32_t i = 0; i < body->slice_count; i++)
-        piece_keep(body_buffers(link->exchange), &body->slices[i]);
+        piece_keep(exchange_memory(link->exchange), &body->slices[i]);
     return result == COMPRESS_FAILED ? REFUSAL_NO_MEMORY : REFUSAL_NONE;
 }
 

@@ -2,6 +2,10 @@
 
 #include <stdlib.h>
 
+// The filters of FILTER_LIST. The table is in this module because some filters are.
+#define FILTER_ADDRESS(name) &filter_##name,
+const struct filter *const filter_table[FILTER_COUNT] = {FILTER_LIST(FILTER_ADDRESS)};
+
 static const struct body_filter header_filters = {.start = exchange_edit_headers};
 
 // From the handler to the codec.

@@ -28,9 +28,9 @@ static void stop_draining(struct timer *timer, uint64_t now_ns, void *context)
 // Consumes `page`.
 static enum error add_link(struct exchange *exchange, struct piece page)
 {
-    struct interception *self = buffers_allocate(body_buffers(exchange), sizeof(*self));
+    struct interception *self = buffers_allocate(exchange_memory(exchange), sizeof(*self));
     if (!self) {
-        piece_drop(body_buffers(exchange), &page);
+        piece_drop(exchange_memory(exchange), &page);
         return ERROR_NO_MEMORY;
     }
     self->page = page;
@@ -83,7 +83,7 @@ static enum error start(struct exchange *exchange, struct http_message *response
 static bool send_slice(struct body_link *link, const struct body_slice *slice)
 {
     struct interception *self = (struct interception *)link;
-    piece_drop(body_buffers(link->exchange), &(struct piece){.buffer = slice->data.buffer});
+    exchange_drop_body(link->exchange, slice);
     if (link->started || link->exchange->state == EXCHANGE_DIVERTING)
         return true;
     const struct body_slice page = {.data = self->page, .end = true};
@@ -105,8 +105,8 @@ static void destroy(struct body_link *link)
 {
     struct interception *self = (struct interception *)link;
     timer_cancel(transport_timers(link->exchange->stream.env->transport), &self->timer);
-    piece_drop(body_buffers(link->exchange), &self->page);
-    buffers_free(body_buffers(link->exchange), self, sizeof(*self));
+    piece_drop(exchange_memory(link->exchange), &self->page);
+    buffers_free(exchange_memory(link->exchange), self, sizeof(*self));
 }
 
 const struct body_filter body_filter_intercept = {

@@ -73,7 +73,7 @@ static enum error start(struct exchange *exchange, struct http_message *response
         ranges.items[ranges.count - 1].end != sent.end ||
         response->body_size != sent.end - sent.first)
         return ERROR_NONE;
-    struct multipart *self = buffers_allocate(body_buffers(exchange), sizeof(*self));
+    struct multipart *self = buffers_allocate(exchange_memory(exchange), sizeof(*self));
     if (!self)
         return ERROR_NO_MEMORY;
     *self = (struct multipart){.position = sent.first,
@@ -95,7 +95,7 @@ static uint32_t input_before(const struct multipart *self, uint64_t offset)
 static void consume(struct multipart *self, uint32_t size)
 {
     self->position += size;
-    body_piece_consume(body_buffers(self->link.exchange), &self->input, size);
+    body_piece_consume(exchange_memory(self->link.exchange), &self->input, size);
 }
 
 // Takes the next bytes of the current part from the input. The result may be empty.
@@ -122,7 +122,7 @@ static enum refusal flow(struct body_link *link)
         } else {
             char text[DELIMITER_SIZE];
             uint32_t size = write_delimiter(self, self->part, text);
-            uint8_t *bytes = piece_create(body_buffers(link->exchange), size, &slice.data);
+            uint8_t *bytes = piece_create(exchange_memory(link->exchange), size, &slice.data);
             if (!bytes)
                 return REFUSAL_NO_MEMORY;
             memcpy(bytes, text, size);
@@ -137,7 +137,7 @@ static enum refusal flow(struct body_link *link)
 static bool send_slice(struct body_link *link, const struct body_slice *slice)
 {
     struct piece data = slice->data;
-    return body_piece_move(body_buffers(link->exchange), &((struct multipart *)link)->input,
+    return body_piece_move(exchange_memory(link->exchange), &((struct multipart *)link)->input,
                            &data) &&
            flow(link) == REFUSAL_NONE;
 }
@@ -161,8 +161,8 @@ static uint64_t skip_input(struct body_link *link)
 static void destroy(struct body_link *link)
 {
     struct multipart *self = (struct multipart *)link;
-    piece_drop(body_buffers(link->exchange), &self->input);
-    buffers_free(body_buffers(link->exchange), self, sizeof(*self));
+    piece_drop(exchange_memory(link->exchange), &self->input);
+    buffers_free(exchange_memory(link->exchange), self, sizeof(*self));
 }
 
 const struct body_filter body_filter_multipart = {

@@ -10,9 +10,8 @@ void transform_ask_for_identity(struct http_stream *stream, void *state, struct 
 
 bool transform_may_apply(struct http_stream *stream, const struct http_message *response)
 {
-    const struct exchange *exchange = exchange_of_stream(stream);
     bool is_own_error = stream->local && response->status >= 400 &&
-                        !(hops_have_moved(exchange) && hops_send_error_page(exchange));
+                        !hops_send_error_page(exchange_of_stream(stream));
     return !is_own_error && !stream->grpc && response->body != HTTP_BODY_TUNNEL;
 }
 
@@ -65,7 +64,7 @@ void transform_drop_length(struct http_message *response)
 
 uint32_t transform_window(struct body_link *link)
 {
-    if (memory_is_short(buffers_usage(body_buffers(link->exchange))))
+    if (memory_is_short(buffers_usage(exchange_memory(link->exchange))))
         return WINDOW_MIN;
     uint32_t window = body_window(link->exchange, link->next);
     return window < WINDOW_MIN ? WINDOW_MIN : MIN(window, BUFFER_LARGE_SIZE);

@@ -112,26 +112,13 @@ void exchange_flow(struct exchange *exchange)
             return;
         }
     }
-    if (exchange->state == EXCHANGE_WAITING && exchange_filter_awaits_body(exchange))
+    if (exchange->state == EXCHANGE_WAITING && exchange->body_awaited)
         exchange->env->buffering->receive(exchange);
     else if (!exchange_is_handling(exchange) || exchange->handler->flow(exchange))
         exchange->downstream->flow(exchange);
 }
 
-static void resume_request(struct timer *timer, uint64_t now_ns, void *context);
-
 // A pause does not count against the deadline, or a server would be blamed for it.
-void exchange_pause(struct exchange *exchange, bool waits)
-{
-    struct http_stream *stream = &exchange->stream;
-    exchange_set_state(exchange, waits ? EXCHANGE_WAITING : EXCHANGE_PAUSED);
-    exchange->paused_ns = http_stream_now_ns(stream);
-    timer_init(&exchange->pause_timer, resume_request);
-    timer_start(transport_timers(stream->env->transport), &exchange->pause_timer,
-                stream->resume_ns);
-    exchange_flow(exchange);
-}
-
 static void resume_request(struct timer *timer, uint64_t now_ns, void *context)
 {
     struct exchange *exchange = CONTAINER_OF(timer, struct exchange, pause_timer);
@@ -141,6 +128,17 @@ static void resume_request(struct timer *timer, uint64_t now_ns, void *context)
         exchange->stream.times.ready_ns = now_ns;
     exchange_set_state(exchange, EXCHANGE_ROUTING);
     hops_run(exchange);
+}
+
+void exchange_pause(struct exchange *exchange, bool waits)
+{
+    struct http_stream *stream = &exchange->stream;
+    exchange_set_state(exchange, waits ? EXCHANGE_WAITING : EXCHANGE_PAUSED);
+    exchange->paused_ns = http_stream_now_ns(stream);
+    timer_init(&exchange->pause_timer, resume_request);
+    timer_start(transport_timers(stream->env->transport), &exchange->pause_timer,
+                stream->resume_ns);
+    exchange_flow(exchange);
 }
 
 void exchange_wake(struct http_stream *stream)
@@ -185,9 +183,8 @@ void exchange_start(struct exchange *exchange)
     stream->grpc = grpc_is_call(&stream->request);
     if (http_has(&stream->request, HTTP_IF_MATCH)) // also on a route that does not compress
         compress_restore_etags(stream);
-    exchange_enter_route(
-        exchange, &(struct route_entry){.kind = HOP_REQUEST, .began_ns = stream->times.began_ns},
-        NULL);
+    const struct route_entry entry = {.kind = HOP_REQUEST, .began_ns = stream->times.began_ns};
+    exchange_enter_route(exchange, &entry, NULL);
 }
 
 enum exchange_half_close exchange_half_close(struct exchange *exchange)

@@ -81,8 +81,6 @@ struct downstream_ops {
 
 // Request buffering (body/buffered_request.h). The hooks need `exchange->buffered_request`.
 struct buffering_hooks {
-    bool (*is_held)(const struct exchange *exchange);    // a filter has asked for the body
-    bool (*is_awaited)(const struct exchange *exchange); // that filter waits for it
     // Reads an awaited body, and wakes the filter when there is enough. May end the exchange.
     void (*receive)(struct exchange *exchange);
     bool (*add)(struct exchange *exchange, const struct body_slice *slice); // as handler.body
@@ -193,6 +191,8 @@ struct exchange {
         struct buffered_request *buffered_request; // NULL: the request body is streamed
         struct timer pause_timer;                  // resumes the filters
         uint64_t paused_ns;                        // when the pause began
+        bool body_held;                            // a filter has asked for the buffered body
+        bool body_awaited;                         // that filter waits for more of it
         bool body_taken;                           // a handler has begun to read the request body
         bool drops_body;                           // rerouting has made it a request without a body
     );
@@ -206,6 +206,16 @@ struct exchange {
     _Alignas(8) uint8_t handler_state[HANDLER_STATE_SIZE];
 };
 // clang-format on
+
+static inline struct scratch *exchange_scratch(const struct exchange *exchange)
+{
+    return exchange->env->backends->pool->scratch;
+}
+
+static inline struct buffers *exchange_memory(const struct exchange *exchange)
+{
+    return exchange_scratch(exchange)->buffers;
+}
 
 // Returns true between `start` and `stop` of the handler.
 static inline bool exchange_is_handling(const struct exchange *exchange)

@@ -3,11 +3,6 @@
 
 #include "dataplane/stream/exchange/handler.h"
 
-static inline bool exchange_filter_awaits_body(const struct exchange *exchange)
-{
-    return exchange->buffered_request && exchange->env->buffering->is_awaited(exchange);
-}
-
 static inline bool exchange_body_is_spent(const struct exchange *exchange)
 {
     return exchange->body_taken && http_has_body(&exchange->stream.request);
@@ -35,8 +30,8 @@ struct route_entry {
     bool names_target;                     // as in struct hop
 };
 
-// Routes a request that has no route, and runs its hops. It falls back to `left`, which may be
-// NULL, if it is out of memory. May end the exchange.
+// Routes a request that has no route, and runs its hops. Without memory for the new route, the
+// request is refused on `left`, which may be NULL. May end the exchange.
 void exchange_enter_route(struct exchange *exchange, const struct route_entry *entry,
                           const struct config_http_route *left);
 // Runs the hops that are due, from where they have paused, and then starts the handler. May end the
@@ -71,19 +66,16 @@ void destination_add_targets(struct exchange *exchange);
 
 // move/
 
-enum move_kind {
-    MOVE_HOP,       // to the route of a reading or of a derived target, for its guards; and back
-    MOVE_REROUTE,   // to another route, also for an error page
-    MOVE_RESTART,   // to the first route of a newer configuration
-    MOVE_MIGRATION, // to the same route of a newer configuration, during the response
-};
-
+// Two choices make the four kinds of move:
+//
+//                    in its configuration                 to a newer one (`env`)
+//   to `route`       a hop's guards; resets nothing       a migration; resets nothing
+//   through `entry`  a reroute; resets `routed`           a restart; resets `routed` and `trail`
 struct move {
-    enum move_kind kind;
     const struct route_entry *entry;       // how the request is routed again, or NULL
     const struct config_http_route *route; // where it goes without `entry`
     const struct exchange_env *env;        // the newer configuration, or NULL
-    const struct stream_binding *binding;  // with `env`
+    const struct stream_binding *binding;  // the connection under `env`
 };
 
 // Only this changes the route or the configuration of a request that has them. With `move->entry`,

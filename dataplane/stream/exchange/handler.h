@@ -40,16 +40,6 @@ struct handler {
     bool (*use_coding)(struct exchange *exchange, enum config_coding coding);
 };
 
-static inline struct scratch *exchange_scratch(const struct exchange *exchange)
-{
-    return exchange->env->backends->pool->scratch;
-}
-
-static inline struct buffers *exchange_memory(const struct exchange *exchange)
-{
-    return exchange_scratch(exchange)->buffers;
-}
-
 static inline struct exchange *exchange_of_stream(struct http_stream *stream)
 {
     return (struct exchange *)((uint8_t *)stream - offsetof(struct exchange, stream));

@@ -27,25 +27,17 @@ bool exchange_filter_body(struct exchange *exchange, const struct body_slice *sl
     return true;
 }
 
-// Returns true if it has taken the slice.
-static bool restart_keep_body(struct exchange *exchange, const struct body_slice *slice)
-{
-    struct restart *restart = exchange->restart;
-    if (!restart->has_body)
-        return false;
-    restart->body_ended = slice->end;
-    replay_keep(&restart->body, exchange_scratch(exchange), slice);
-    exchange_drop_body(exchange, slice);
-    return true;
-}
-
 bool exchange_receive_body(struct exchange *exchange, const struct body_slice *slice)
 {
     if (slice->end)
         exchange->stream.times.ready_ns = http_stream_now_ns(&exchange->stream);
-    if (exchange->restart && restart_keep_body(exchange, slice))
+    if (exchange->restart && exchange->restart->has_body) { // until exchange_start_body()
+        exchange->restart->body_ended = slice->end;
+        replay_keep(&exchange->restart->body, exchange_scratch(exchange), slice);
+        exchange_drop_body(exchange, slice);
         return true;
-    bool is_held = exchange->buffered_request && exchange->env->buffering->is_held(exchange);
+    }
+    bool is_held = exchange->body_held;
     bool has_reader = is_held || (exchange_is_handling(exchange) && exchange->handler->body);
     if (!has_reader || exchange->state == EXCHANGE_DRAINING || exchange->drops_body) {
         exchange_drop_body(exchange, slice);

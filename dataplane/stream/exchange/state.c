@@ -38,7 +38,7 @@ const char *exchange_state(const struct exchange *exchange)
 {
     if (exchange_has_responded(exchange))
         return "answering";
-    if (exchange_filter_awaits_body(exchange))
+    if (exchange->body_awaited)
         return "reading";
     return exchange_is_handling(exchange) && exchange->handler->state
                ? exchange->handler->state(exchange)

@@ -77,22 +77,15 @@ struct http_server_times {
     uint64_t answered_ns;  // response headers from the server
 };
 
+// clang-format off
 // Declares fields that are used by their own names, and all together as `struct type name`.
 #define FIELD_GROUP(type, name, ...) \
-    union {                          \
-        struct {                     \
-            __VA_ARGS__              \
-        };                           \
-        struct type {                \
-            __VA_ARGS__              \
-        } name;                      \
-    }
+    union { struct { __VA_ARGS__ }; struct type { __VA_ARGS__ } name; }
 
 #define STREAM_FACTS(name) struct name##_facts name;
 
 // Every field is in the group of its lifetime. A request that moves to another route or
 // configuration resets whole groups, and nothing is copied field by field (exchange/move/move.c).
-// clang-format off
 struct http_stream {
     // What the client sent. While a reroute has changed the target or the method, this is the
     // changed request, and the client's is set aside for the log and for a restart.
@@ -162,12 +155,10 @@ struct http_stream {
         bool local;      // the response is Weir's own
     );
 };
+_Static_assert(sizeof(struct stream_sent) + sizeof(struct stream_binding) +
+               sizeof(struct stream_once) + sizeof(struct stream_trail) +
+               sizeof(struct stream_routed) == sizeof(struct http_stream), "ungrouped field");
 // clang-format on
-_Static_assert(sizeof(struct http_stream) ==
-                   sizeof(struct stream_sent) + sizeof(struct stream_binding) +
-                       sizeof(struct stream_once) + sizeof(struct stream_trail) +
-                       sizeof(struct stream_routed),
-               "a new field belongs in the group of its lifetime");
 
 // Returns the time between two points, or 0 unless both were reached.
 static inline uint64_t elapsed_ns(uint64_t from_ns, uint64_t to_ns)

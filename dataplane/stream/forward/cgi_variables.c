@@ -1,8 +1,8 @@
-#include "dataplane/stream/forward/cgi_variables.h"
-
-#include "dataplane/stream/exchange/handler.h"
+// The CGI variables (RFC 3875 section 4.1) that come from the route and the client's connection.
+// The codec adds those that come from the request's header.
 #include "dataplane/stream/filter/cgi_script.h"
 #include "dataplane/stream/filter/variables.h"
+#include "dataplane/stream/forward/forward.h"
 
 static inline void begin_variable(struct byte_writer *out, const char *name)
 {

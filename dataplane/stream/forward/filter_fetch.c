@@ -1,4 +1,5 @@
 // The requests that filters send to a backend while their stream waits. The response is buffered.
+#include "dataplane/stream/body/buffered_request.h"
 #include "dataplane/stream/forward/forward.h"
 
 #define BODY_SIZE_MAX (256U << 10)
@@ -57,10 +58,6 @@ static void update_flow(struct upstream *upstream)
     upstream_flow(upstream, true);
 }
 
-static void ignore_interim(struct upstream *upstream, const struct http_message *response)
-{
-}
-
 static enum error keep_headers(struct upstream *upstream, const struct http_message *response)
 {
     if (response->body == HTTP_BODY_TUNNEL)
@@ -113,7 +110,7 @@ static const struct upstream_ops fetch_ops = {
     .select = select_server,
     .attempt = send_headers,
     .flow = update_flow,
-    .interim = ignore_interim,
+    .interim = forward_ignore_interim,
     .headers = keep_headers,
     .body = keep_body,
     .done = finish,
@@ -143,7 +140,19 @@ static bool derive_request(struct fetch *fetch, struct buffers *buffers)
     return true;
 }
 
-struct filter_fetch *filter_fetch_start(const struct filter_fetch *request)
+static void filter_fetch_end(struct filter_fetch *public)
+{
+    struct fetch *fetch = (struct fetch *)public;
+    struct buffers *buffers = transport_buffers(public->stream->env->transport);
+    upstream_fini(&fetch->upstream);
+    pin_drop_all(&fetch->origin);
+    piece_drop(buffers, &fetch->request_head);
+    piece_drop(buffers, &fetch->reply_head);
+    piece_drop(buffers, &public->reply.body);
+    buffers_free(buffers, fetch, sizeof(*fetch));
+}
+
+static struct filter_fetch *filter_fetch_start(const struct filter_fetch *request)
 {
     struct exchange *exchange = exchange_of_stream(request->stream);
     struct buffers *buffers = exchange_memory(exchange);
@@ -166,14 +175,9 @@ struct filter_fetch *filter_fetch_start(const struct filter_fetch *request)
     return &fetch->public;
 }
 
-void filter_fetch_end(struct filter_fetch *public)
-{
-    struct fetch *fetch = (struct fetch *)public;
-    struct buffers *buffers = transport_buffers(public->stream->env->transport);
-    upstream_fini(&fetch->upstream);
-    pin_drop_all(&fetch->origin);
-    piece_drop(buffers, &fetch->request_head);
-    piece_drop(buffers, &fetch->reply_head);
-    piece_drop(buffers, &public->reply.body);
-    buffers_free(buffers, fetch, sizeof(*fetch));
-}
+const struct filter_host exchange_filter_host = {
+    .wake = exchange_wake,
+    .hold_body = buffered_request_hold,
+    .fetch_start = filter_fetch_start,
+    .fetch_end = filter_fetch_end,
+};

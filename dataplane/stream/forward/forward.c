@@ -4,7 +4,6 @@
 #include "base/config/features/cgi/cgi.h"
 #include "dataplane/stream/body/buffered_request.h"
 #include "dataplane/stream/exchange/route/match.h"
-#include "dataplane/stream/forward/cgi_variables.h"
 #include "dataplane/stream/upstream/attempt_log.h"
 
 _Static_assert((int)CONFIG_PRIORITY_HIGH == WAITING_HIGH &&

@@ -5,6 +5,8 @@
 
 // Forwards the request to `exchange->backend`.
 extern const struct handler handler_forward;
+// It is in this module, because filters send requests through it (filter_fetch.c).
+extern const struct filter_host exchange_filter_host;
 
 // The steps of forwarding, for the exchange's own upstream request or for a subrequest.
 
@@ -21,7 +23,13 @@ void forward_edit_request(struct exchange *exchange, struct upstream *upstream,
 // Records the number and the times of the attempts in the stream.
 void forward_record(struct exchange *exchange, const struct upstream *upstream);
 
-// filter_fetch.c: as in struct filter_host.
+// Sets `cgi_variables` and `cgi_params` of `changes`, which has the route's rewrite. They live as
+// long as the expansions of `edits`. Returns false if the request cannot be expressed in them.
+bool cgi_variables_set(struct exchange *exchange, struct header_edits *edits,
+                       struct http_changes *changes);
 
-struct filter_fetch *filter_fetch_start(const struct filter_fetch *request);
-void filter_fetch_end(struct filter_fetch *fetch);
+// Implements upstream_ops.interim for a request that has no client.
+static inline void forward_ignore_interim(struct upstream *upstream,
+                                          const struct http_message *response)
+{
+}

@@ -85,10 +85,6 @@ static void send_body(struct upstream *upstream)
     }
 }
 
-static void ignore_interim(struct upstream *upstream, const struct http_message *response)
-{
-}
-
 static enum error ignore_headers(struct upstream *upstream, const struct http_message *response)
 {
     return ERROR_NONE;
@@ -111,7 +107,7 @@ static const struct upstream_ops mirror_ops = {
     .select = subrequest_select,
     .attempt = send_headers,
     .flow = send_body,
-    .interim = ignore_interim,
+    .interim = forward_ignore_interim,
     .headers = ignore_headers,
     .body = discard_body,
     .done = finish,

@@ -131,13 +131,6 @@ static void destroy_unused(struct backend_set *set)
     free_parts(generation);
 }
 
-static const struct filter_host filter_host = {
-    .wake = exchange_wake,
-    .hold_body = buffered_request_hold,
-    .fetch_start = filter_fetch_start,
-    .fetch_end = filter_fetch_end,
-};
-
 void generation_attach(struct generation *generation, struct proxy *proxy)
 {
     generation->proxy = proxy;
@@ -146,7 +139,7 @@ void generation_attach(struct generation *generation, struct proxy *proxy)
     generation->env.transport = proxy->transport;
     generation->env.random = &proxy->random;
     generation->env.bans = proxy->bans ? proxy->bans->bans : NULL;
-    generation->env.host = &filter_host;
+    generation->env.host = &exchange_filter_host;
     generation->env.helpers = proxy->helpers;
     generation->env.locals = proxy->filter_locals;
     generation->env.expansions = proxy->expansions;

@@ -141,8 +141,7 @@ static void inherit(struct exchange *exchange, const struct exchange *parent)
     stream->is_fragment = true;
     body_chain_require(exchange, &body_filter_buffer);
     stream->authentication.page_accepted_by = parent->stream.authentication.accepted_by;
-    stream->peer = parent->stream.peer;
-    stream->client_address = parent->stream.client_address;
+    stream->binding = parent->stream.binding;
     memcpy(stream->id, parent->stream.id, sizeof(stream->id));
     // A rate limit that has counted the page does not count its fragments.
     memcpy(stream->rate_limit.passes, parent->stream.rate_limit.passes,

@@ -120,7 +120,7 @@ static struct replaced_body *body_of(const struct body_link *link)
 // Writes until `out` is full or the budget is spent, which both count as BODY_FILL_PROGRESS.
 static enum body_fill write_text(struct replaced_body *body, struct byte_writer *out)
 {
-    struct buffers *buffers = body_buffers(body->link.exchange);
+    struct buffers *buffers = exchange_memory(body->link.exchange);
     struct piece *decoded = &body->source.decoded;
     while (body->budget_bytes > 0) {
         enum body_fill fill =
@@ -142,7 +142,7 @@ static enum body_fill write_text(struct replaced_body *body, struct byte_writer 
 static enum refusal pass_slice(struct replaced_body *body)
 {
     struct body_link *link = &body->link;
-    struct buffers *buffers = body_buffers(link->exchange);
+    struct buffers *buffers = exchange_memory(link->exchange);
     const struct body_source *source = &body->source;
     bool is_short = !source->is_gzip && source->received.size + source->decoded.size < WINDOW_MIN;
     uint32_t size = is_short ? WINDOW_MIN : transform_window(link);
@@ -176,7 +176,7 @@ static enum refusal flow(struct body_link *link)
         refusal = pass_slice(body);
     if (body->budget_bytes <= 0 && !link->ended)
         transport_later(body_transport(link), &body->task);
-    body_source_keep(&body->source, body_buffers(link->exchange));
+    body_source_keep(&body->source, exchange_memory(link->exchange));
     return refusal;
 }
 
@@ -191,7 +191,7 @@ static void resume(struct transport_task *task)
 static bool send_slice(struct body_link *link, const struct body_slice *slice)
 {
     struct replaced_body *body = body_of(link);
-    if (!body_source_add(&body->source, body_buffers(link->exchange), slice))
+    if (!body_source_add(&body->source, exchange_memory(link->exchange), slice))
         return false;
     body->is_starved = false;
     enum refusal refusal = link->exchange->body.broken ? REFUSAL_NONE : flow(link);
@@ -211,8 +211,8 @@ static void destroy(struct body_link *link)
 {
     struct replaced_body *body = body_of(link);
     transport_forget(&body->task);
-    body_source_reset(&body->source, body_buffers(link->exchange));
-    buffers_free(body_buffers(link->exchange), body, body->size);
+    body_source_reset(&body->source, exchange_memory(link->exchange));
+    buffers_free(exchange_memory(link->exchange), body, body->size);
 }
 
 // Expands the replacements, with the escaping that the type of the response needs.
@@ -245,7 +245,8 @@ static enum error add_link(struct exchange *exchange, enum body_coding coding, s
     size_t values_size = (size_t)(stream->env->expansions + edits->expanded_size - values);
     size_t values_at =
         sizeof(struct replaced_body) + (count * sizeof(*with)) + replacer_size(table);
-    struct replaced_body *body = buffers_allocate(body_buffers(exchange), values_at + values_size);
+    struct replaced_body *body =
+        buffers_allocate(exchange_memory(exchange), values_at + values_size);
     if (!body)
         return ERROR_NO_MEMORY;
     *body = (struct replaced_body){.task.run = resume,

@@ -110,11 +110,6 @@ static inline struct transport *body_transport(const struct body_link *link)
     return link->exchange->stream.env->transport;
 }
 
-static inline struct buffers *body_buffers(const struct exchange *exchange)
-{
-    return transport_buffers(exchange->stream.env->transport);
-}
-
 // In these three, an empty piece has no buffer.
 
 // Appends a copy of `more` to a piece. Returns false if out of memory.

@@ -4,13 +4,11 @@
 #include "dataplane/stream/exchange/reply/error_reply.h"
 
 // What nginx keeps of a response with X-Accel-Redirect.
-static const char *const accel_kept_headers[] = {"Content-Type",
-                                                 "Content-Disposition",
-                                                 "Cache-Control",
-                                                 "Expires",
-                                                 "Accept-Ranges",
-                                                 "Set-Cookie",
-                                                 NULL};
+static const char *const accel_kept_headers[] = {
+    "Content-Type", "Content-Disposition", "Cache-Control",
+    "Expires",      "Accept-Ranges",       "Set-Cookie",
+    NULL,
+};
 
 void reroute_log_failure(const struct exchange *exchange, const char *cause)
 {
@@ -69,7 +67,7 @@ static bool is_page(const struct http_stream *stream, const struct http_message 
 
 bool hops_send_error_page(const struct exchange *exchange)
 {
-    return exchange->hops.reroute->sends_page;
+    return hops_have_moved(exchange) && exchange->hops.reroute->sends_page;
 }
 
 void hops_edit_response(struct exchange *exchange, struct http_message *response,

@@ -107,6 +107,5 @@ void exchange_migrate(struct exchange *exchange, const struct exchange_env *env,
     struct stream_binding binding = stream->binding;
     binding.env = env->filters;
     binding.listener = listener;
-    const struct move move = {MOVE_MIGRATION, .route = route, .env = env, .binding = &binding};
-    exchange_move(exchange, &move);
+    exchange_move(exchange, &(struct move){.route = route, .env = env, .binding = &binding});
 }

@@ -6,15 +6,6 @@
 
 #include "dataplane/stream/exchange/exchange_priv.h"
 
-static const struct {
-    bool routed, trail;
-} resets[] = {
-    [MOVE_HOP] = {.routed = false, .trail = false},
-    [MOVE_REROUTE] = {.routed = true, .trail = false},
-    [MOVE_RESTART] = {.routed = true, .trail = true},
-    [MOVE_MIGRATION] = {.routed = false, .trail = false},
-};
-
 void exchange_release_trail(struct exchange *exchange)
 {
     if (exchange->stream.script_root)
@@ -67,9 +58,9 @@ static void rebind(struct exchange *exchange, const struct move *move)
 void exchange_move(struct exchange *exchange, const struct move *move)
 {
     const struct config_http_route *left = move->env ? NULL : exchange->stream.route;
-    if (resets[move->kind].trail)
+    if (move->entry && move->env)
         reset_trail(exchange);
-    if (resets[move->kind].routed)
+    if (move->entry)
         reset_routed(exchange);
     if (move->env)
         rebind(exchange, move);

@@ -17,12 +17,11 @@ struct reroute {
     struct piece original_target;
     struct piece head;     // the bytes of the changed request
     struct piece redirect; // the X-Accel-Redirect of the response that is being discarded
-    uint16_t due_error;    // or its status, if that has an error page
+    uint16_t due_error;    // or its status, if that has an error page; with neither, it is repeated
     uint16_t error_status; // that led to the error page; a request is rerouted to only one
     uint16_t status;       // replaces that of the final response; 0: none
     uint8_t refusal;       // enum refusal: what led to the error page
     uint8_t count;
-    bool drops_conditions; // the request is repeated without them
     bool follows_response; // a response or an error has moved the request
     bool sends_page;       // the response is the error page
     uint32_t kept_count;
@@ -37,8 +36,6 @@ struct restart {
     bool body_ended;
 };
 
-// retarget.c
-
 // Returns `exchange->hops.reroute`, or NULL if it is out of memory for one.
 struct reroute *reroute_ensure_state(struct exchange *exchange);
 // Makes a piece of `path` and the request's query. Returns false if out of memory.
@@ -47,8 +44,6 @@ bool reroute_join_query(struct exchange *exchange, struct span path, struct piec
 enum refusal reroute_change_request(struct exchange *exchange, struct span target, bool as_get);
 // Returns the request that the client has sent.
 const struct stream_sent *hops_get_original(struct exchange *exchange);
-
-// kept_headers.c
 
 // Keeps those headers of a response that outlast its error page, or with `is_redirect` its
 // X-Accel-Redirect.

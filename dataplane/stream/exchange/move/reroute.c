@@ -43,7 +43,6 @@ static void move_request(struct exchange *exchange, const struct reroute_plan *p
     stream->client_deadline = false;
     if (plan->follows_response) // stops the request body
         exchange->downstream->flow(exchange);
-    const struct config_http_route *routes = stream->env->config->http_routes;
     uint8_t overrides = stream->hop->waived | (stream->route ? stream->route->overrides : 0);
     // Neither an earlier response nor the upload of a held body counts against the timeout.
     bool restarts_timeout = plan->follows_response || exchange->buffered_request;
@@ -53,14 +52,14 @@ static void move_request(struct exchange *exchange, const struct reroute_plan *p
         .kind = !plan->is_error_page ? HOP_REROUTE
                 : is_refused         ? HOP_REFUSAL_PAGE
                                      : HOP_ERROR_PAGE,
-        .first = plan->first == CONFIG_NONE ? NULL : &routes[plan->first],
+        .first = plan->first == CONFIG_NONE ? NULL : &stream->env->config->http_routes[plan->first],
         .began_ns = restarts_timeout ? http_stream_now_ns(stream) : stream->times.began_ns,
         .overrides = is_refused && !names_target ? 0 : overrides,
         .is_expanded = plan->is_expanded,
         .is_listener_page = plan->is_listener_page,
         .names_target = names_target,
     };
-    exchange_move(exchange, &(struct move){.kind = MOVE_REROUTE, .entry = &entry});
+    exchange_move(exchange, &(struct move){.entry = &entry});
 }
 
 void reroute_as_get(struct exchange *exchange)
@@ -228,17 +227,8 @@ enum error reroute_unconditionally(struct exchange *exchange)
     if (!state)
         return ERROR_NO_MEMORY;
     exchange_set_state(exchange, EXCHANGE_DIVERTING);
-    state->drops_conditions = true;
+    state->due_error = 0;
     return ERROR_NONE;
-}
-
-static void repeat_unconditionally(struct exchange *exchange)
-{
-    struct http_stream *stream = &exchange->stream;
-    exchange->hops.reroute->drops_conditions = false;
-    http_remove_fields(&stream->request, HTTP_CONDITIONS);
-    move_request(exchange,
-                 &(struct reroute_plan){.first = stream->route->index, .follows_response = true});
 }
 
 static void follow_redirect(struct exchange *exchange, struct span value)
@@ -264,11 +254,14 @@ bool hops_leave_response(struct exchange *exchange)
     if (refusal != REFUSAL_NONE && refusal_status((enum refusal)refusal) < 500)
         return false; // the rest of the request body is not acceptable
     exchange->stream.refusal = REFUSAL_NONE;
-    if (state->drops_conditions)
-        repeat_unconditionally(exchange);
-    else if (state->due_error != 0)
-        CHECK(hops_take_error_page(exchange, state->due_error));
-    else
+    if (state->redirect.buffer) {
         follow_redirect(exchange, piece_span(&state->redirect));
+    } else if (state->due_error != 0) {
+        CHECK(hops_take_error_page(exchange, state->due_error));
+    } else {
+        http_remove_fields(&exchange->stream.request, HTTP_CONDITIONS);
+        move_request(exchange, &(struct reroute_plan){.first = exchange->stream.route->index,
+                                                      .follows_response = true});
+    }
     return true;
 }

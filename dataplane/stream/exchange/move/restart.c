@@ -75,7 +75,6 @@ bool exchange_restart(struct exchange *exchange)
     leave_backend(exchange);
     // The new route's timeout can only shorten the deadline, and the past wait does not count.
     const struct route_entry entry = {.kind = HOP_REQUEST, .began_ns = http_stream_now_ns(stream)};
-    const struct move move = {MOVE_RESTART, .entry = &entry, .env = env, .binding = &next.binding};
-    exchange_move(exchange, &move);
+    exchange_move(exchange, &(struct move){.entry = &entry, .env = env, .binding = &next.binding});
     return true;
 }

@@ -59,7 +59,6 @@ bool local_reply_send(struct exchange *exchange, const struct config_answer *ans
         exchange->stream.refusal = HTTP_FAULT_TARGET;
         answer = &bad_request;
     }
-    struct scratch *scratch = exchange_scratch(exchange);
     char text[DEFAULT_BODY_SIZE];
     if (!answer->body)
         body = default_body(&exchange->stream, answer->status, text);
@@ -82,7 +81,7 @@ bool local_reply_send(struct exchange *exchange, const struct config_answer *ans
     if (answer->to)
         header_edits_add(&edits, HTTP_SET, "Location", url);
     struct piece data = {0};
-    return (!http_has_body(&response) || scratch_copy(scratch, body, &data)) &&
+    return (!http_has_body(&response) || scratch_copy(exchange_scratch(exchange), body, &data)) &&
            send_whole(exchange, &response, &edits, data);
 }
 

@@ -29,9 +29,7 @@ static inline bool hops_have_moved(const struct exchange *exchange)
     return exchange->hops.reroute != NULL;
 }
 
-// The next two need hops_have_moved().
-
-// Returns true if earlier hops have kept a status or headers for the response.
+// Returns true if earlier hops have kept a status or headers. It needs hops_have_moved().
 bool hops_keep_headers(const struct exchange *exchange);
 // Returns true if the response is a route's content, under the status of an error.
 bool hops_send_error_page(const struct exchange *exchange);

@@ -3,7 +3,7 @@
 
 static void visit(struct exchange *exchange, const struct config_http_route *route)
 {
-    exchange_move(exchange, &(struct move){.kind = MOVE_HOP, .route = route});
+    exchange_move(exchange, &(struct move){.route = route});
 }
 
 // The filters see another route only while their hooks run. A response is that of the request's own
