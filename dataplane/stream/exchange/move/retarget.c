@@ -112,15 +112,19 @@ enum refusal exchange_match_path(struct exchange *exchange, struct span path,
     return refusal;
 }
 
+// Both requests have one array of fields, so the bytes of a header that a filter has changed
+// follow.
 const struct stream_sent *hops_get_original(struct exchange *exchange)
 {
-    const struct stream_sent *current = &exchange->stream.sent;
-    if (!hops_have_moved(exchange))
-        return current;
-    struct stream_sent *original = &exchange->hops.reroute->original;
-    original->request.field_count = current->request.field_count; // both have the same array
-    original->request.known = current->request.known;
-    return original;
+    struct reroute *state = exchange->hops.reroute;
+    if (!state)
+        return &exchange->stream.sent;
+    struct span head = state->original.received_head;
+    if (state->head.buffer)
+        memcpy((void *)(uintptr_t)head.data, piece_span(&state->head).data, head.size);
+    state->original.request.field_count = exchange->stream.request.field_count;
+    state->original.request.known = exchange->stream.request.known;
+    return &state->original;
 }
 
 void hops_restore_request(struct exchange *exchange)
