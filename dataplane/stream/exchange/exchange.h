@@ -172,7 +172,7 @@ struct exchange {
     FIELD_GROUP(exchange_once, once,
         const struct downstream_ops *downstream;
         struct upstream_origin *origin;
-        struct restart *restart; // owned; NULL: it has not started again under a newer configuration
+        struct restart *restart; // owned; NULL: it has not started again in a newer configuration
         struct mirror *mirror;   // the copy that collects the request body, or NULL
         uint64_t queued_ns;      // since when it has been queued before a restart, or 0
         struct claim claim;
