@@ -131,7 +131,7 @@ gate = {
   'stream/cut': [10, 'dataplane/stream/proxy base/transport'],
   'stream/content': [10, 'dataplane/stream/files dataplane/stream/exchange'],
   'stream/database': [10, 'dataplane/stream/upstream dataplane/stream/proxy controlplane/health'],
-  'stream/esi': [10, 'dataplane/stream/exchange/esi'],
+  'stream/esi': [10, 'dataplane/stream/body/esi'],
   'stream/http2_upstream': [10, 'dataplane/stream/upstream dataplane/stream/http2'],
   'stream/https_guide': [10, 'dataplane/stream/proxy controlplane/cli'],
   'stream/import_nginx': [10, 'controlplane/import/nginx controlplane/cli/commands/config/import.c'],

@@ -14,17 +14,17 @@ FEATURES = {
         "controlplane/health/targets.h",),
     ("base/config/features/http3/", "dataplane/stream/http3/",
      "dataplane/stream/proxy/downstream_http3"): (),
-    ("dataplane/stream/exchange/esi/",): (),
-    ("dataplane/stream/exchange/replace/",): (),
+    ("dataplane/stream/body/esi/",): (),
+    ("dataplane/stream/body/replace/",): (),
     # Logs and variables show the trace ID, and a fragment joins its page's trace.
     (FILTERS + "tracing/",): (FILTERS + "access_log.c", FILTERS + "variables.c",
-                              "dataplane/stream/exchange/esi/fragment.c"),
+                              "dataplane/stream/body/esi/fragment.c"),
     # Limits also apply to tunnels and to failed logins, and HTTP/1 prefetches their cells.
     (FILTERS + "rate_limit/",): (FILTERS + "auth/authentication.c",
                                  "dataplane/stream/proxy/tunnel.c",
                                  "dataplane/stream/proxy/downstream_http1.c"),
     # A client must not forge an identity, and the cache keeps identities apart.
-    (FILTERS + "auth/",): (FILTERS + "forwarded.c", "dataplane/stream/exchange/exchange.c",
+    (FILTERS + "auth/",): (FILTERS + "forwarded.c", "dataplane/stream/exchange/request_body.c",
                            "dataplane/stream/cache/request.c"),
 }
 

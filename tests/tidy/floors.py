@@ -94,8 +94,8 @@ ROOMS = {
     "dataplane/stream/route": (DATA, 7),
     "dataplane/stream/cache/rules": (DATA, 7),
     "dataplane/stream/filter/auth/credentials": (DATA, 7),
-    "dataplane/stream/exchange/esi/parser": (DATA, 7),
-    "dataplane/stream/exchange/replace/matcher": (DATA, 7),
+    "dataplane/stream/body/esi/parser": (DATA, 7),
+    "dataplane/stream/body/replace/matcher": (DATA, 7),
     "dataplane/stream/observe": (DATA, 7),
     "dataplane/stream/filter/rate_limit/limiter": (DATA, 8),
     "dataplane/stream/compress": (DATA, 8),
@@ -103,6 +103,8 @@ ROOMS = {
     "dataplane/stream/upstream": (DATA, 8),
     "dataplane/stream/filter": (DATA, 9),
     "dataplane/stream/exchange": (DATA, 10),
+    "dataplane/stream/body": (DATA, 10.3),
+    "dataplane/stream/forward": (DATA, 10.6),
     "dataplane/stream/files": (DATA, 11),
     "dataplane/stream/cache": (DATA, 11),
     "dataplane/stream/proxy": (DATA, 12),
@@ -134,7 +136,7 @@ ROOMS = {
 
 # Modules whose files are sorted into subdirectories. One meson.build builds each of them.
 WITH_SUBDIRECTORIES = ("base/config", "controlplane/cli", "dataplane/packet/stage",
-                       "controlplane/import", "dataplane/stream/exchange",
+                       "controlplane/import", "dataplane/stream/exchange", "dataplane/stream/body",
                        "dataplane/stream/filter", "dataplane/stream/proxy",
                        "dataplane/packet/worker", "controlplane/health", "dataplane/daemon",
                        "controlplane/daemon", "base/transport")

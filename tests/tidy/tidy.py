@@ -8,6 +8,7 @@ Prints "FILE:LINE: problem and remedy" for each finding, and exits with status 1
 import os
 import sys
 
+import circles
 import covers
 import features
 import floors
@@ -19,7 +20,7 @@ import programs
 import text
 from tree import Tree
 
-RULES = (floors, features, parts, homes, layout, covers, lengths, text, programs)
+RULES = (floors, circles, features, parts, homes, layout, covers, lengths, text, programs)
 
 
 def main():

@@ -6,6 +6,7 @@ import tempfile
 import unittest
 import unittest.mock
 
+import circles
 import covers
 import features
 import floors
@@ -70,6 +71,17 @@ class Floors(unittest.TestCase):
         self.assertIn("is private", said(floors.check(including("dataplane/daemon", private))))
         for room in ("dataplane/packet/flow", "tests/unit/dataplane/packet/flow"):
             self.assertEqual("", said(floors.check(including(room, private))))
+
+
+class Circles(unittest.TestCase):
+    def test_only_a_long_circle_is_caught(self):
+        def ring(count, call="f{}()"):
+            return said(circles.check(Tree({
+                f"{circles.MODULES[0]}/f{i}.c":
+                    f"void f{i}(void)\n{{\n    {call.format((i + 1) % count)};\n}}\n"
+                for i in range(count)})))
+        self.assertIn("11 files call each other", ring(11))
+        self.assertEqual("", ring(10) + ring(11, "hooks->f{}()"))
 
 
 class Parts(unittest.TestCase):

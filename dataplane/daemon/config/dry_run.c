@@ -20,7 +20,7 @@ struct parts {
     struct filter_chains *chains;
     struct file_types *file_types;
     const struct handler **handlers;
-    uint32_t *body_filters;
+    struct body_plan *body_filters;
     struct file_readers files;
     struct scratch scratch;
     struct random random;
