@@ -84,6 +84,30 @@ static void a_server_that_is_slow_gets_nothing(void **state)
     rig_close(&rig);
 }
 
+static void failed_trials_continue_an_outage(void **state)
+{
+    struct stream_rig rig;
+    rig_open_alone(&rig, NULL, FRESH "breaker: {consecutive-errors: 1, open-duration: 10ms},");
+    call_serve(&rig, GET, UNAVAILABLE);
+    rig_settle(&rig);
+    const uint64_t since_ms = rig_server_view(&rig, 0).since_ms;
+    rig_outlast_ms(&rig, 20);
+    call_serve(&rig, GET, UNAVAILABLE);
+    rig_settle(&rig);
+    const uint32_t slot = streams_slot(rig.streams, LEDGER_SERVER, 0);
+    assert_int_equal(rig_sum(&rig, STREAM_SERVER_OPENINGS, slot), 2);
+    assert_string_equal(state_of_a(&rig), cause_help(CAUSE_STATUS));
+    assert_int_equal(rig_server_view(&rig, 0).since_ms, since_ms);
+
+    rig_outlast_ms(&rig, 40);
+    for (size_t i = 0; i < 3; i++)
+        call_serve(&rig, GET, OK);
+    call_serve(&rig, GET, UNAVAILABLE);
+    rig_settle(&rig);
+    assert_true(rig_server_view(&rig, 0).since_ms > since_ms);
+    rig_close(&rig);
+}
+
 static void a_slow_client_makes_no_server_slow(void **state)
 {
     struct stream_rig rig;
@@ -389,6 +413,7 @@ int main(void)
         cmocka_unit_test(trials_that_go_on_for_long_are_over),
         cmocka_unit_test(how_long_a_tunnel_lasts_says_nothing_of_its_server),
         cmocka_unit_test(a_server_that_is_slow_gets_nothing),
+        cmocka_unit_test(failed_trials_continue_an_outage),
         cmocka_unit_test(a_slow_client_makes_no_server_slow),
         cmocka_unit_test(a_client_that_stops_is_no_failure_of_its_server),
         cmocka_unit_test(a_backend_that_fails_as_a_whole_rests),

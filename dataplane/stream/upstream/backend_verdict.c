@@ -4,10 +4,12 @@
 #include "dataplane/resilience/defaults.h"
 #include "dataplane/stream/upstream/backend_priv.h"
 
-// Packs the reason and the current time for the statistics segment; 0 if the server is not `out`.
-static uint64_t standing_of(bool out, uint32_t reason)
+// Packs the reason and the start of the outage for the statistics segment; 0 if the server is not
+// `out`. A failed trial continues the outage of the `previous` value.
+static uint64_t standing_of(uint64_t previous, bool out, uint32_t reason)
 {
-    const struct standing standing = {.reason = (uint8_t)reason, .since_ms = clock_realtime_ms()};
+    const uint64_t since_ms = previous ? standing_unpack(previous).since_ms : clock_realtime_ms();
+    const struct standing standing = {.reason = (uint8_t)reason, .since_ms = since_ms};
     return out ? standing_pack(standing) : 0;
 }
 
@@ -73,7 +75,7 @@ void backend_report_ejection(struct server *server, enum ejection_reason reason)
         return;
     bool ejected = reason != EJECTION_OVER && reason != EJECTION_WELL;
     stats_add(&server_counts(server)->ejections, ejected);
-    server->shared->ejected = standing_of(ejected, reason);
+    server->shared->ejected = standing_of(server->shared->ejected, ejected, reason);
     announce(server, ejected ? "server ejected" : "server readmitted",
              ejection_reason_text(reason));
     server->backend->shared->changes++;
@@ -92,7 +94,7 @@ void backend_report_breaker(struct server *server, enum breaker_reason reason)
     struct shared_breaker *breaker = &server->shared->breaker;
     enum breaker_state state = (enum breaker_state)breaker->core.state;
     stats_add(&server_counts(server)->openings, state == BREAKER_OPEN);
-    breaker->opened = standing_of(state != BREAKER_CLOSED, reason);
+    breaker->opened = standing_of(breaker->opened, state != BREAKER_CLOSED, reason);
     if (state == BREAKER_CLOSED)
         backend_return(server, backend->now_ns);
     else if (state == BREAKER_HALF_OPEN) // a trial on a dead connection would say nothing
@@ -117,7 +119,7 @@ void backend_report_overall(struct backend *backend, enum breaker_reason reason)
     log_limited(&limit, LOG_WARNING, events[state], LOG_STRING("backend", backend->config->name),
                 LOG_STRING("reason", breaker_reason_text(reason)));
     stats_add(&backend->counts->openings, state == BREAKER_OPEN);
-    breaker->opened = standing_of(state != BREAKER_CLOSED, reason);
+    breaker->opened = standing_of(breaker->opened, state != BREAKER_CLOSED, reason);
     if (backend->shared->current && backend->shared->has_breaker)
         stats_set(&backend->node->gauges.backends[backend->slot].opened, breaker->opened);
 }
