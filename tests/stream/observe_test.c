@@ -580,14 +580,14 @@ static void a_server_that_fails_stands_there_with_the_reason(void **state)
     rig_settle(&rig);
     struct streams_server_view view = rig_server_view(&rig, 0);
     assert_string_equal(view.state, "breaker-open");
-    assert_string_equal(view.why, "errors in a row");
+    assert_string_equal(view.why, cause_help(CAUSE_STATUS));
     assert_in_range(view.since_ms, clock_realtime_ms() - 60000, clock_realtime_ms());
     assert_int_equal(view.workers, 1);
     // A change does not mend it.
     rig_change(&rig, NULL, NULL);
     struct streams_server_view after = rig_server_view(&rig, 0);
     assert_string_equal(after.state, "breaker-open");
-    assert_string_equal(after.why, "errors in a row");
+    assert_string_equal(after.why, view.why);
     assert_int_equal(after.since_ms, view.since_ms);
     assert_int_equal(after.workers, 1);
     rig_close(&rig);
