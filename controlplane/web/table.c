@@ -1,4 +1,5 @@
 // Turns the data plane's lists into flat tables, and filters and pages them.
+#include <stdio.h>
 #include <string.h>
 
 #include "base/ipc/json_set.h"
@@ -172,47 +173,72 @@ void web_table_merge(const struct web_table *table, json_t *result, const json_t
         json_array_extend(list, json_object_get(part, table->list));
 }
 
-enum rank {
-    RANK_FAILED,
-    RANK_DEGRADED,
+// `before` has the row's earlier requests by class, or is NULL.
+static void add_recent_errors(json_t *row, json_t *before)
+{
+    json_int_t requests = get_integer(row, "requests");
+    json_int_t errors = get_integer(row, "status_5xx") - get_integer(before, "5xx");
+    JSON_FOR_EACH_FIELD (class, count, before)
+        requests -= json_integer_value(count);
+    if (errors < 0 || requests < errors) { // a reload has removed the row, and added it again
+        requests = get_integer(row, "requests");
+        errors = get_integer(row, "status_5xx");
+    }
+    json_object_update_new(
+        row, json_pack("{s:I, s:I}", "recent_requests", requests, "recent_5xx", errors));
+    if (errors >= WEB_FAILING_MIN && errors * 100 >= requests * WEB_FAILING_PERCENT)
+        json_object_set_new(row, "state", json_string("failing"));
+}
+
+enum {
     RANK_OTHER,
-    RANKS
+    RANK_DEGRADED,
+    RANK_FAILED, // plus the percentage of errors
 };
 
-static enum rank rank_of(const json_t *row)
+static json_int_t rank_of(const json_t *row)
 {
     static const char *const failed[] = {
         "down",        "ejected", "breaker-open",  "breaker-half-open",
-        "unreachable", "expired", "not-yet-valid", NULL};
+        "unreachable", "expired", "not-yet-valid", "failing",
+        NULL};
+    const json_int_t requests = MAX(get_integer(row, "recent_requests"), 1);
     for (const char *const *state = failed; *state; state++) {
         if (strcmp(get_text_or(row, "state", ""), *state) == 0)
-            return RANK_FAILED;
+            return RANK_FAILED + (100 * get_integer(row, "recent_5xx") / requests);
     }
     bool lacks_servers = get_integer(row, "usable") < get_integer(row, "servers");
     return lacks_servers || lacks_next_hop(row) ? RANK_DEGRADED : RANK_OTHER;
 }
 
-// Rows of one rank keep their order.
+// The highest rank comes first. Rows of one rank keep their order.
 static void sort_by_rank(json_t *rows)
 {
-    json_t *ranks[RANKS] = {json_array(), json_array(), json_array()};
-    for (size_t i = 0; i < json_array_size(rows); i++)
-        json_array_append(ranks[rank_of(json_array_get(rows, i))], json_array_get(rows, i));
+    json_t *ranks[RANK_FAILED + 101] = {NULL};
+    JSON_FOR_EACH (row, rows) {
+        json_t **rank = &ranks[MIN((size_t)rank_of(row), COUNT_OF(ranks) - 1)];
+        if (!*rank)
+            *rank = json_array();
+        json_array_append(*rank, row);
+    }
     json_array_clear(rows);
-    for (size_t i = 0; i < RANKS; i++) {
+    for (size_t i = COUNT_OF(ranks); i-- > 0;) {
         json_array_extend(rows, ranks[i]);
         json_decref(ranks[i]);
     }
 }
 
-json_t *web_table_rows(const struct web_table *table, json_t *result)
+json_t *web_table_rows(const struct web_table *table, json_t *result, const json_t *earlier)
 {
     json_t *rows = json_array();
     if (!table->list) {
         table->add_rows(rows, result);
         return rows;
     }
+    const json_t *responses = json_object_get(earlier, table->name);
     JSON_FOR_EACH (item, json_object_get(result, table->list)) {
+        if (responses)
+            add_recent_errors(item, json_object_get(responses, get_text_or(item, "name", "")));
         if (table->add_rows)
             table->add_rows(rows, item);
         else
@@ -227,6 +253,22 @@ static bool string_contains(const json_t *value, const char *search)
     return json_is_string(value) && strcasestr(json_string_value(value), search);
 }
 
+// Searches the address with its ports, as the page and weirctl print it.
+static bool endpoint_contains(const json_t *row, const char *search)
+{
+    const char *address = get_text(row, "address");
+    const json_int_t port = get_integer(row, "port"), last = get_integer(row, "last_port");
+    if (!address || port == 0)
+        return false;
+    const bool is_ipv6 = strchr(address, ':') != NULL;
+    char text[320]; // for a host name, too
+    int size =
+        snprintf(text, sizeof(text), is_ipv6 ? "[%.256s]:%lld" : "%.256s:%lld", address, port);
+    if (last > port)
+        (void)snprintf(text + size, sizeof(text) - (size_t)size, "-%lld", last);
+    return strcasestr(text, search) != NULL;
+}
+
 static bool row_contains(json_t *row, const char *search)
 {
     JSON_FOR_EACH_FIELD (key, value, row) {
@@ -237,7 +279,7 @@ static bool row_contains(json_t *row, const char *search)
                 return true;
         }
     }
-    return false;
+    return endpoint_contains(row, search);
 }
 
 // Returns the names of a comma-separated list as the keys of an object, which the caller owns.

@@ -124,3 +124,40 @@ json_t *web_traffic(struct stats_reader *const *readers, size_t count, size_t hi
     }
     return traffic;
 }
+
+static void add_responses(json_t *by_name, const struct stats_reader *reader, size_t family,
+                          const char *by)
+{
+    uint32_t used = stats_reader_labels_used(reader, family);
+    for (uint32_t i = 0; i < used; i++) {
+        char labels[STATS_LABEL_SIZE];
+        uint64_t count = stats_reader_sum(reader, family, i);
+        if (count == 0 || !stats_reader_label(reader, family, i, labels))
+            continue;
+        const char *class = cut_value(labels, "code=\""); // the last label
+        const char *name = cut_value(labels, by);
+        if (class && name)
+            add_to_number(get_or_add(by_name, name, json_object), class, count);
+    }
+}
+
+json_t *web_responses(struct stats_reader *const *readers, size_t count, size_t counters_max)
+{
+    static const struct series tables[] = {
+        {"listeners", "weir_listener_requests_total", "listener=\""},
+        {"routes", "weir_route_requests_total", "route=\""},
+    };
+    json_t *responses = json_object();
+    for (size_t i = 0; i < COUNT_OF(tables); i++) {
+        for (size_t r = 0; r < count; r++) {
+            size_t family;
+            if (stats_reader_find(readers[r], tables[i].family, &family) != ERROR_NONE)
+                continue;
+            size_t labels = stats_reader_labels_used(readers[r], family);
+            if (labels * stats_reader_writers(readers[r]) <= counters_max)
+                add_responses(get_or_add(responses, tables[i].name, json_object), readers[r],
+                              family, tables[i].by);
+        }
+    }
+    return responses;
+}

@@ -33,6 +33,11 @@ extern const struct web_asset web_assets[];
 // A histogram is also absent if it is the sum of more than `histograms_max` workers' histograms.
 json_t *web_traffic(struct stats_reader *const *readers, size_t count, size_t histograms_max);
 
+// Returns {TABLE: {NAME: {CLASS: count}}} for the tables `listeners` and `routes`: their requests
+// by class of status, such as "5xx". Zeros are omitted, and so is a table for which the workers
+// have more than `counters_max` counters. The caller owns the result.
+json_t *web_responses(struct stats_reader *const *readers, size_t count, size_t counters_max);
+
 #define WEB_HISTORY_STEP_S  30
 #define WEB_HISTORY_SAMPLES ((3600 / WEB_HISTORY_STEP_S) + 1)
 
@@ -69,12 +74,18 @@ const struct web_table *web_table_find(const char *name);
 // Adds the next part of a result that the data plane sends in several.
 void web_table_merge(const struct web_table *table, json_t *result, const json_t *part);
 
-// Returns all rows for a result of table->method, which may be NULL. The caller owns them.
-json_t *web_table_rows(const struct web_table *table, json_t *result);
+// A route or listener is `failing` from this share and this number of recent 5xx responses.
+#define WEB_FAILING_PERCENT 5
+#define WEB_FAILING_MIN     5
+
+// Returns all rows for a result of table->method, the worst first. The caller owns them. `earlier`
+// is an earlier result of web_responses(), and the requests since then count as recent. Both may be
+// NULL.
+json_t *web_table_rows(const struct web_table *table, json_t *result, const json_t *earlier);
 
 // A filter that is NULL accepts every row.
 struct web_query {
-    const char *search; // a case-insensitive substring of any text in the row
+    const char *search; // a case-insensitive substring of any text in the row, or of ADDRESS:PORT
     const char *state;  // one or more, separated by commas
     const char *parent;
     const char *names; // separated by commas

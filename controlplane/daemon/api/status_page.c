@@ -5,29 +5,35 @@
 
 #include "base/check.h"
 #include "base/ipc/json_get.h"
+#include "base/ipc/json_set.h"
 #include "base/memory.h"
 #include "base/os/clock.h"
 #include "controlplane/daemon/controlplane.h"
 #include "controlplane/web/web.h"
 
-// A result is reused for FRESH_MIN_NS, or for COST_FACTOR times as long as it took to produce.
+// A result is reused for FRESH_MIN_NS, or for COST_FACTOR times as long as it took to produce. The
+// quicker of the last two counts, so that one stall of the data plane does not freeze a table.
 #define FRESH_MIN_NS (500 * NANOSECONDS_PER_MILLISECOND)
 #define FRESH_MAX_NS (30 * NANOSECONDS_PER_SECOND)
 #define COST_FACTOR  10
 #define ENTRIES      64
 
-// Servers in one reply of the data plane. This thread also runs Raft, and parsing all of 30,000
-// would take most of an election timeout.
+// Servers or routes in one reply of the data plane. This thread also runs Raft, and parsing all of
+// 30,000 would take most of an election timeout.
 #define PART_SERVERS 512
 
 // The history is recorded even if no page is open, so a sample reads at most 8 MB per latency
 // chart.
 #define HISTORY_HISTOGRAMS_MAX 4096
 
+// Errors are recent for one to two of these periods, as long as the data plane's latencies.
+#define RESPONSES_PERIOD_NS    (60 * NANOSECONDS_PER_SECOND)
+#define RESPONSES_COUNTERS_MAX 3000000 // six for each route and worker
+
 // A result, and the state of the node that it belongs to.
 struct sample {
     json_t *value; // owned; NULL: there is none
-    uint64_t began_ns, expires_ns;
+    uint64_t began_ns, expires_ns, cost_ns;
     uint64_t plane_since_ns, revision, drains_version;
 };
 
@@ -52,7 +58,8 @@ struct status_page {
     const struct drains *drains;
     struct sample traffic;
     struct web_history history;
-    uint64_t history_ns; // when the next sample is due; 0: once the data plane is up
+    uint64_t history_ns;        // when the next sample is due; 0: once the data plane is up
+    struct sample responses[2]; // of web_responses(); the older one first
     struct entry entries[ENTRIES];
     struct plane_call call; // at most one request is in flight, for entries[current]
     size_t current;
@@ -64,6 +71,7 @@ static void sample_begin(const struct status_page *page, struct sample *sample)
     struct plane_view plane = plane_view(page->plane);
     json_decref(sample->value);
     *sample = (struct sample){.began_ns = clock_monotonic_ns(),
+                              .cost_ns = sample->cost_ns,
                               .plane_since_ns = plane.since_ns,
                               .revision = plane.revision,
                               .drains_version = page->drains->version};
@@ -73,8 +81,9 @@ static void sample_begin(const struct status_page *page, struct sample *sample)
 static void sample_end(struct sample *sample, json_t *value)
 {
     uint64_t now_ns = clock_monotonic_ns();
-    uint64_t fresh_ns = COST_FACTOR * (now_ns - sample->began_ns);
+    uint64_t fresh_ns = COST_FACTOR * MIN(sample->cost_ns, now_ns - sample->began_ns);
     fresh_ns = MAX(FRESH_MIN_NS, fresh_ns);
+    sample->cost_ns = now_ns - sample->began_ns;
     sample->expires_ns = now_ns + MIN(fresh_ns, FRESH_MAX_NS);
     sample->value = value;
 }
@@ -99,6 +108,8 @@ static void stamp(const struct sample *sample, json_t *document)
 static void answer_sample(struct api_answer *answer, const struct sample *sample, json_t *document)
 {
     stamp(sample, document);
+    set_number(document, "age_ms",
+               (clock_monotonic_ns() - sample->began_ns) / NANOSECONDS_PER_MILLISECOND);
     api_answer_json(answer, document);
 }
 
@@ -164,6 +175,22 @@ static void record_history(struct status_page *page, uint64_t now_ns)
     }
     web_history_add(&page->history, sample.value);
     json_decref(sample.value);
+}
+
+// The counters of an earlier data plane are no base for those of the present one.
+static void record_responses(struct status_page *page, uint64_t now_ns)
+{
+    struct plane_view plane = plane_view(page->plane);
+    struct sample *older = &page->responses[0], *newer = &page->responses[1];
+    const bool is_same_run = newer->plane_since_ns == plane.since_ns;
+    if (!plane.up || (is_same_run && now_ns < newer->began_ns + RESPONSES_PERIOD_NS))
+        return;
+    json_t *responses =
+        web_responses(plane.segments->readers, plane.segments->count, RESPONSES_COUNTERS_MAX);
+    json_decref(older->value);
+    older->value = json_incref(is_same_run ? newer->value : responses);
+    sample_begin(page, newer);
+    newer->value = responses;
 }
 
 void get_history(void *context, const struct api_request *request, struct api_answer *answer)
@@ -295,7 +322,8 @@ static void finish_entry(struct status_page *page, struct entry *entry, const js
     const json_t *error = json_object_get(reply, "error");
     const char *code = get_text(error, "code");
     if (reply && (!error || means_empty(error)))
-        sample_end(&entry->rows, web_table_rows(entry->table, page->result));
+        sample_end(&entry->rows,
+                   web_table_rows(entry->table, page->result, page->responses[0].value));
     json_decref(page->result);
     page->result = NULL;
     CHECK(entry->waiters);
@@ -343,6 +371,7 @@ uint64_t status_page_turn(struct status_page *page, uint64_t now_ns)
 {
     if (now_ns >= page->history_ns)
         record_history(page, now_ns);
+    record_responses(page, now_ns);
     json_t *reply;
     if (plane_call_finish(&page->call, now_ns, &reply)) {
         take_reply(page, reply, now_ns);
@@ -383,6 +412,8 @@ void status_page_destroy(struct status_page *page)
         }
     }
     json_decref(page->traffic.value);
+    json_decref(page->responses[0].value);
+    json_decref(page->responses[1].value);
     web_history_fini(&page->history);
     json_decref(page->result);
     ipc_client_close(page->call.client);

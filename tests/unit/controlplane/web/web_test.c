@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "base/ipc/json_get.h"
 #include "base/stats/histogram.h"
 #include "tests/test.h"
 
@@ -49,6 +50,9 @@ static void traffic_sums_workers_and_groups_by_label(void **state)
     assert_json(web_traffic(&reader, 1, SIZE_MAX),
                 "{'totals':{'connections':6},'groups':{'requests':{'2xx':18,'5xx':4}},"
                 "'histograms':{'routes':[[0.0,1.024,2]]}}");
+    assert_json(web_responses(&reader, 1, 8),
+                "{'listeners':{'a':{'2xx':2,'5xx':4},'b':{'2xx':16}}}");
+    assert_json(web_responses(&reader, 1, 7), "{}");
     stats_reader_close(reader);
     stats_destroy(stats);
 }
@@ -57,7 +61,7 @@ static void a_rate_limit_row_omits_the_keys_of_clients(void **state)
 {
     json_t *result = json_pack("{s:[{s:s, s:[{s:s}]}]}", "rate_limits", "name", "api", "top_keys",
                                "key", "Bearer secret");
-    assert_json(web_table_rows(web_table_find("rate-limits"), result), "[{'name':'api'}]");
+    assert_json(web_table_rows(web_table_find("rate-limits"), result, NULL), "[{'name':'api'}]");
     json_decref(result);
 }
 
@@ -68,7 +72,7 @@ static json_t *rows_of(const char *table)
         "pools", "name", "web", "members", "name", "a", "state", "active", "name", "b", "state",
         "down", "why", "Timed Out", "name", "c", "state", "removed", "name", "web2", "members",
         "name", "d", "state", "down", "tags", "blue");
-    json_t *rows = web_table_rows(web_table_find(table), result);
+    json_t *rows = web_table_rows(web_table_find(table), result, NULL);
     json_decref(result);
     return rows;
 }
@@ -78,7 +82,7 @@ static void a_pool_row_counts_its_servers(void **state)
     assert_json(rows_of("pools"),
                 "[{'name':'web2','state':'down','servers':1,'usable':0,'down':1},"
                 "{'name':'web','state':'active','servers':2,'usable':1,'down':1}]");
-    assert_json(web_table_rows(web_table_find("pools"), NULL), "[]");
+    assert_json(web_table_rows(web_table_find("pools"), NULL, NULL), "[]");
     assert_null(web_table_find("flows"));
 }
 
@@ -134,6 +138,65 @@ static void filters_combine_and_pages_are_bounded(void **state)
     json_decref(rows);
 }
 
+// Takes `rows`, and compares the names on the page, which are single letters.
+static void assert_names(json_t *rows, struct web_query query, const char *expected)
+{
+    query.limit = 9;
+    json_t *page = web_table_page(web_table_find("routes"), rows, &query);
+    char names[10] = "";
+    JSON_FOR_EACH (row, json_object_get(page, "rows"))
+        names[strlen(names)] = get_text(row, "name")[0];
+    assert_string_equal(names, expected);
+    json_decref(page);
+    json_decref(rows);
+}
+
+static void routes_fail_by_their_share_of_recent_errors(void **state)
+{
+    static const struct {
+        const char *name;
+        int earlier_2xx, earlier_5xx, requests, errors;
+    } routes[] = {
+        {"a", 0, 900, 1000, 900},   // has recovered
+        {"b", 0, 0, 100, 5},        // at both limits
+        {"c", 0, 0, 101, 5},        // below the share
+        {"d", 0, 0, 4, 4},          // below the number
+        {"e", 90000, 0, 90010, 10}, // fails after a long healthy time
+        {"f", 500, 500, 20, 10},    // was removed and added again
+    };
+    json_t *list = json_array(), *before = json_object();
+    for (size_t i = 0; i < COUNT_OF(routes); i++) {
+        json_array_append_new(list, json_pack("{s:s, s:i, s:i}", "name", routes[i].name, "requests",
+                                              routes[i].requests, "status_5xx", routes[i].errors));
+        json_object_set_new(
+            before, routes[i].name,
+            json_pack("{s:i, s:i}", "2xx", routes[i].earlier_2xx, "5xx", routes[i].earlier_5xx));
+    }
+    json_auto_t *result = json_pack("{s:o}", "routes", list);
+    json_auto_t *earlier = json_pack("{s:o}", "routes", before);
+    const struct web_table *table = web_table_find("routes");
+    assert_names(web_table_rows(table, result, NULL), (struct web_query){.limit = 0}, "abcdef");
+    assert_names(web_table_rows(table, result, earlier), (struct web_query){.limit = 0}, "efbacd");
+    assert_names(web_table_rows(table, result, earlier), (struct web_query){.state = "failing"},
+                 "efb");
+}
+
+static void a_search_finds_an_address_with_its_port(void **state)
+{
+    static const char *const cases[][2] = {
+        {"10.0.0.1:80", "ac"}, {"10.0.0.1:81", ""}, {"[FD00::1]:80", "b"},
+        {":80-90", "c"},       {"10.0.0.1:0", ""},  {"10.0.0.1", "acd"},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        json_t *rows =
+            json_pack("[{s:s, s:s, s:i}, {s:s, s:s, s:i}, {s:s, s:s, s:i, s:i}, {s:s, s:s, s:i}]",
+                      "name", "a", "address", "10.0.0.1", "port", 80, "name", "b", "address",
+                      "fd00::1", "port", 80, "name", "c", "address", "10.0.0.1", "port", 80,
+                      "last_port", 90, "name", "d", "address", "10.0.0.1", "port", 0);
+        assert_names(rows, (struct web_query){.search = cases[i][0]}, cases[i][1]);
+    }
+}
+
 static void the_history_keeps_one_hour_in_order(void **state)
 {
     struct web_history history = {.oldest = 0};
@@ -158,6 +221,8 @@ int main(void)
         cmocka_unit_test(a_pool_row_counts_its_servers),
         cmocka_unit_test(parts_of_pools_are_merged_by_name),
         cmocka_unit_test(filters_combine_and_pages_are_bounded),
+        cmocka_unit_test(routes_fail_by_their_share_of_recent_errors),
+        cmocka_unit_test(a_search_finds_an_address_with_its_port),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
