@@ -9,6 +9,7 @@ endif
 # Without the library, every build looks for it again.
 web_assets = custom_target('web-assets',
   input: files(
+    'page/age.js',
     'page/api.js',
     'page/attention.js',
     'page/charts.js',
@@ -19,6 +20,7 @@ web_assets = custom_target('web-assets',
     'page/format.js',
     'page/guards.js',
     'page/health.js',
+    'page/header.js',
     'page/icon.svg',
     'page/index.html',
     'page/layer4.js',

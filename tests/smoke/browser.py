@@ -75,6 +75,14 @@ class Browser:
         element, = self.command("/element", using="css selector", value=selector).values()
         self.command(f"/element/{element}/click")
 
+    def click_with_count(self, selector, count):
+        """A `count` of 2 is the second click of a double click, however late it comes."""
+        box = self.evaluate("document.querySelector(arguments[0]).getBoundingClientRect()",
+                            selector)
+        for kind in "mousePressed", "mouseReleased":
+            self.devtools("Input.dispatchMouseEvent", type=kind, button="left", clickCount=count,
+                          x=box["x"] + box["width"] / 2, y=box["y"] + box["height"] / 2)
+
     def press(self, keys):
         actions = [{"type": kind, "value": key} for key in keys for kind in ("keyDown", "keyUp")]
         self.command("/actions", actions=[{"type": "key", "id": "keyboard", "actions": actions}])

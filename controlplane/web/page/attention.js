@@ -1,9 +1,10 @@
 // The list at the top of the overview: everything that an operator should look at, worst first.
-import { ApiError, call, get } from "./api.js";
+import { ApiError, call, get, getTable } from "./api.js";
 import { nodeTone } from "./cluster.js";
 import { badge, h, link } from "./dom.js";
 import { roleTone } from "./failover.js";
 import { dateTime, exact } from "./format.js";
+import { errorShare } from "./layer7.js";
 import { acmeCertificates, expiryText } from "./security.js";
 import { storageProblem } from "./storage.js";
 
@@ -67,7 +68,7 @@ async function checkAcme() {
  */
 function checkTable(table, state, describe) {
   return async () => {
-    const { rows, matched } = await get(`dataplane/${table}`, { state, limit: SHOWN_MAX });
+    const { rows, matched } = await getTable(table, { state, limit: SHOWN_MAX });
     const findings = rows.flatMap(describe);
     return { findings, total: findings.length + matched - rows.length };
   };
@@ -78,6 +79,13 @@ function describeGroup(kind) {
   return /** @returns {Finding | []} */ (/** @type {Row} */ row) => (row.balancer ? {
     subject: `${kind} ${row.name}`, parent: row.name, state: row.state, tone: "bad",
     why: [row.usable === 0 && "no usable server", row.why].filter(Boolean).join(": ") } : []);
+}
+
+/** @param {string} kind */
+function describeFailing(kind) {
+  return (/** @type {Row} */ row) => ({
+    subject: `${kind} ${row.name}`, state: row.state, tone: "bad",
+    why: `${errorShare(row)} of ${exact(row.recent_requests)} recent responses were 5xx` });
 }
 
 /** @param {string} subject */
@@ -112,6 +120,8 @@ const PUBLIC_CHECKS = [["cluster", checkCluster]];
 const VIEWER_CHECKS = [["revisions", checkRevisions], ["certificates", checkAcme]];
 /** @type {Check[]} */
 const PLANE_CHECKS = [
+  ["routes", checkTable("routes", "failing", describeFailing("Route"))],
+  ["routes", checkTable("listeners", "failing", describeFailing("Listener"))],
   ["backends", checkTable("backends", "down,breaker-open", describeGroup("Backend"))],
   ["pools", checkTable("pools", "down", describeGroup("Pool"))],
   ["failover", checkTable("vrrp", "", describeVrrp)],

@@ -118,4 +118,10 @@ export class ChartCard {
     this.chart.data.datasets = names.map((name, i) => dataset(points, name, i, i === 0));
     this.chart.update();
   }
+
+  /** A refresh that is in flight may still call show(). */
+  close() {
+    this.chart?.destroy();
+    this.chart = undefined;
+  }
 }

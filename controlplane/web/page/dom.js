@@ -91,6 +91,19 @@ export function link(section, query, text) {
   return h("a", { href: `#${section}?${new URLSearchParams(query)}` }, text);
 }
 
+/** Returns the section and the query that the URL names. */
+export function place() {
+  const [, id, query] = /^#?([^?]*)\??(.*)$/.exec(location.hash) ?? [];
+  return { id, query: new URLSearchParams(query) };
+}
+
+/** Keeps a value for a reload or the Back button. @param {string} key @param {string} value */
+export function keepInUrl(key, value) {
+  const { id, query } = place();
+  query.set(key, value);
+  history.replaceState(null, "", `#${id}?${query}`);
+}
+
 /** Shows a modal dialog, and resolves to true if the user accepts. @param {string} selector */
 export function accepted(selector) {
   const dialog = /** @type {HTMLDialogElement} */ (find(selector));
@@ -102,10 +115,16 @@ export function accepted(selector) {
   });
 }
 
+/** Shows a failure until the user dismisses it. @param {string} text "" removes it */
+export function notify(text) {
+  find("#message").hidden = text === "";
+  update(find("#message span"), text);
+}
+
 const TOAST_MS = 10000;
 let toastTimer = 0;
 
-/** @param {string} text */
+/** Briefly reports progress or success. @param {string} text */
 export function toast(text) {
   update(find("#toast"), text);
   clearTimeout(toastTimer);

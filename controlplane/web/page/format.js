@@ -43,6 +43,11 @@ export function duration(seconds) {
   return `${Math.floor(seconds / 86400)} days`;
 }
 
+/** @param {number} ms */
+export function ago(ms) {
+  return `${duration(Math.max(0, Math.round(ms / 1000)))} ago`;
+}
+
 /** @param {number} ms since 1970 */
 export function clock(ms) {
   return new Date(ms).toLocaleTimeString("en-GB");

@@ -87,8 +87,7 @@ export function guards() {
   return {
     element: h("div", {}, tiles, tables.element),
     async refresh(node) {
-      if (!node.traffic) return;
-      update(tiles, ...blockedTiles(node.traffic));
+      if (node.traffic) update(tiles, ...blockedTiles(node.traffic));
       await tables.refresh(node);
     },
   };

@@ -1,5 +1,5 @@
 // The packet plane's sections: VIPs with their BGP announcements, and pools with their servers.
-import { get } from "./api.js";
+import { getTable } from "./api.js";
 import { legendItem, seriesColor } from "./charts.js";
 import { badge, h, link } from "./dom.js";
 import { address, bitRate, dateTime, exact, percent } from "./format.js";
@@ -101,10 +101,10 @@ export function pools(place) {
     // A pool that a reload has removed stays listed while it has flows, and has no balancer.
     extend: (rows) => Promise.all(rows.map(async (row) => {
       const query = { parent: row.name, limit: SHARES_DRAWN };
-      row.shares = row.balancer ? await get("dataplane/shares", query) : { rows: [], total: 0 };
+      row.shares = row.balancer ? await getTable("shares", query) : { rows: [], total: 0 };
     })),
   });
-  return tablesView(groups, serverTable("pool-servers", [
+  return tablesView(groups, serverTable("pool-servers", "pools", [
     nameColumn,
     { title: "Pool", cell: poolLink },
     { title: "Address", kind: "code", cell: address },

@@ -1,6 +1,6 @@
 // The stream plane's sections: listeners and routes, and backends with their servers.
 import { badge, h, link } from "./dom.js";
-import { address, bitRate, microseconds } from "./format.js";
+import { address, bitRate, microseconds, percent } from "./format.js";
 import { serverTable, stateCell, usableBadge } from "./health.js";
 import { lookUp, nameColumn, numberColumn, PagedTable, rateColumn, tablesView } from "./table.js";
 
@@ -12,6 +12,15 @@ const latencyColumns = [
   numberColumn("p99", "p99_us", microseconds),
   numberColumn("Slowest", "slowest_us", microseconds),
 ];
+
+/** The share of 5xx among the recent responses of a route or a listener. @param {Row} row */
+export function errorShare({ recent_5xx: errors, recent_requests: requests }) {
+  return percent(requests > 0 ? (100 * errors) / requests : null);
+}
+
+/** @type {import("./table.js").Column} */
+const errorsColumn = { title: "5xx (2 min)", kind: "number",
+  cell: (row) => (row.state === "failing" ? badge(errorShare(row), "bad") : errorShare(row)) };
 
 /** @param {string} name */
 function backendLink(name) {
@@ -59,10 +68,10 @@ export function routes() {
       { title: "Address", kind: "code", cell: address },
       { title: "Protocol", cell: (row) => row.protocol + (row.tls ? ", TLS" : "") },
       { title: "Backend", cell: (row) => row.backend ? backendLink(row.backend) : null },
-      { title: "Guards", kind: "wide", cell: guardsCell },
+      { title: "Guards", cell: guardsCell },
       numberColumn("Connections", "connections"),
       requestsColumn,
-      rateColumn("5xx/s", "status_5xx"),
+      errorsColumn,
       rateColumn("To clients", "sent_bytes", bitRate, 8),
     ],
   });
@@ -74,10 +83,10 @@ export function routes() {
       nameColumn,
       { title: "Hosts and paths", kind: "wide", cell: matchCell },
       { title: "Target", cell: targetCell },
-      { title: "Guards", kind: "wide", cell: guardsCell },
+      { title: "Guards", cell: guardsCell },
       requestsColumn,
       rateColumn("4xx/s", "status_4xx"),
-      rateColumn("5xx/s", "status_5xx"),
+      errorsColumn,
       ...latencyColumns,
     ],
     async extend(rows) {
@@ -109,7 +118,7 @@ export function backends(place) {
       ...trafficColumns,
     ],
   });
-  return tablesView(groups, serverTable("servers", [
+  return tablesView(groups, serverTable("servers", "backends", [
     nameColumn,
     { title: "Backend", cell: (row) => backendLink(row.backend) },
     { title: "Address", kind: "code", cell: address },

@@ -1,13 +1,18 @@
 // Selects the section, signs in and out, and polls the API.
-import { ApiError, get, hasToken, setToken } from "./api.js";
+//
+// Three things run independently, so that no request can freeze the page: poll() asks the control
+// plane about the node, refreshView() loads the open section, and draw() judges the age of both.
+import { Age } from "./age.js";
+import { allowTables, ApiError, get, hasToken, NO_DATA_PLANE, setToken } from "./api.js";
 import { cluster } from "./cluster.js";
-import { accepted, badge, find, h, toast, update } from "./dom.js";
-import { failover, hasFailover, roleBadge } from "./failover.js";
-import { clock } from "./format.js";
+import { accepted, find, h, notify, place, targetOf, update } from "./dom.js";
+import { failover, hasFailover } from "./failover.js";
+import { ago, clock } from "./format.js";
 import { guards, hasGuards, hasWaf, hasWaitingRooms, waitingRooms } from "./guards.js";
+import { showHeader } from "./header.js";
 import { pools, vips } from "./layer4.js";
 import { backends, routes } from "./layer7.js";
-import { loadHistory, overview, record } from "./overview.js";
+import { lastSample, loadHistory, overview, record } from "./overview.js";
 import { revisions } from "./revisions.js";
 import { bans, certificates, waf } from "./security.js";
 import { cache, log } from "./storage.js";
@@ -17,12 +22,14 @@ import { cache, log } from "./storage.js";
  * @typedef {import("./overview.js").Traffic} Traffic
  * @typedef {object} View
  * @property {HTMLElement} element
- * @property {(node: {role: string, planeUp: boolean, traffic?: Traffic}) => Promise<void>} refresh
+ * @property {(node: {role: string, traffic?: Traffic}) => Promise<unknown>} refresh
  * @property {() => void} [close]
  */
 
 const POLL_MS = 2000;
 const FIRST_POLL_MS = 700; // rates need a second sample
+const DRAW_MS = 500;
+const NOBODY = { name: null, role: "nobody" };
 
 /** @param {...string} names of totals, which exist only while their feature does */
 function hasTotal(...names) {
@@ -30,7 +37,7 @@ function hasTotal(...names) {
 }
 
 /**
- * A section with `isUsed` is hidden unless the node has its feature.
+ * A section with `isUsed` shows the data plane, and is hidden unless the node has its feature.
  * @type {{id: string, title: string, create: (place: Place) => View, isPublic?: boolean,
  *   isUsed?: (traffic: Traffic) => boolean}[]}
  */
@@ -53,154 +60,156 @@ const SECTIONS = [
   { id: "revisions", title: "Revisions", create: revisions },
 ];
 
-const unused = h("p", { class: "card empty" }, "This node has nothing to show in this section.");
+/** @typedef {{section: typeof SECTIONS[0], view?: View, age: Age}} Shown */
 
-let role = "nobody";
-let section = SECTIONS[0];
-/** The latest sample, also while the data plane is down. @type {Traffic | undefined} */
-let lastTraffic;
-/** @type {View | undefined} */
-let view;
-let updatedMs = 0;
+/** @type {import("./header.js").Node} */
+let node = { caller: NOBODY };
+const nodeAge = new Age();
+/** Unset until the caller's role is known. @type {Shown | undefined} */
+let shown;
 let generation = 0;
 let timer = 0;
 
-/** @returns {View} */
-function signInPrompt() {
-  const button = h("button", { class: "primary" }, "Sign in");
-  button.addEventListener("click", signIn);
-  const text = h("p", {}, "This section needs the role viewer.");
-  return { element: h("section", { class: "card empty" }, text, button), refresh: async () => {} };
+/** A section counts as used until a sample shows otherwise. @param {typeof SECTIONS[0]} section */
+function isUsed(section) {
+  const traffic = lastSample();
+  return !section.isUsed || !traffic || section.isUsed(traffic);
 }
 
 /** The open section keeps its link, so that a bookmark or a reload does not leave a blank page. */
-function showSections() {
-  const used = SECTIONS.filter(({ isUsed }) => !isUsed || (lastTraffic && isUsed(lastTraffic)));
-  const listed = SECTIONS.filter((each) => each === section || used.includes(each));
+function showLinks() {
+  const listed = SECTIONS.filter((each) => each === shown?.section || isUsed(each));
   update(find("nav"), ...listed.map((each) =>
-    h("a", { href: `#${each.id}`, "aria-current": each === section ? "page" : undefined },
+    h("a", { href: `#${each.id}`, "aria-current": each === shown?.section ? "page" : undefined },
       each.title)));
-  unused.hidden = used.includes(section);
-  if (view) view.element.hidden = !unused.hidden;
+}
+
+/** Returns why a section has nothing to show, or "". @param {Shown} shown @param {number} nowMs */
+function absence({ section, view, age }, nowMs) {
+  if (!view) return "This section needs the role viewer.";
+  if (node.traffic && !isUsed(section)) return "This node has nothing to show in this section.";
+  const isMissing = age.receivedMs === undefined && (age.error || age.isOverdue(nowMs));
+  return isMissing ? "The figures of this section are not available." : "";
+}
+
+/** Figures that are not current lose their colours, and get their age. */
+function draw() {
+  const nowMs = Date.now();
+  showHeader(node, nodeAge, shown?.age ?? new Age(), nowMs);
+  if (!shown) return;
+  const { view, age } = shown;
+  const [reason, receivedMs] = [absence(shown, nowMs), age.receivedMs];
+  const isStale = !reason && receivedMs !== undefined && !age.isCurrent(nowMs);
+  showLinks();
+  update(find("#absence p"), reason);
+  find("#absence").hidden = !reason;
+  find("#absence button").hidden = view !== undefined;
+  update(find("#age"),
+    isStale && `These figures are from ${clock(receivedMs)}, ${ago(nowMs - receivedMs)}.`);
+  find("#view").hidden = reason !== "";
+  find("#view").classList.toggle("stale", isStale);
 }
 
 function openSection() {
-  const [, id, query] = /^#?([^?]*)\??(.*)$/.exec(location.hash) ?? [];
-  section = SECTIONS.find((each) => each.id === id) ?? SECTIONS[0];
-  const main = find("main");
-  const hadFocus = main.contains(document.activeElement);
-  view?.close?.();
-  view = section.isPublic || role !== "nobody"
-    ? section.create({ query: new URLSearchParams(query), role })
-    : signInPrompt();
-  main.replaceChildren(h("h1", {}, section.title), unused, view.element);
-  showSections();
-  if (hadFocus) main.focus();
-  return view;
+  const { id, query } = place();
+  const { role } = node.caller;
+  const section = SECTIONS.find((each) => each.id === id) ?? SECTIONS[0];
+  const hadFocus = find("main").contains(document.activeElement);
+  shown?.view?.close?.();
+  const view = section.isPublic || role !== "nobody" ? section.create({ query, role }) : undefined;
+  shown = { section, view, age: new Age() };
+  update(find("h1"), section.title);
+  find("#view").replaceChildren(view?.element ?? "");
+  draw();
+  if (hadFocus) find("main").focus();
 }
 
-/** @param {{name: string | null, role: string}} caller @param {Record<string, any>} status */
-function showNode(caller, status) {
-  const plane = status.dataplane;
-  const revision = plane.committed_revision ?? (status.active_revision && plane.revision);
-  document.title = `${status.name} · Weir`;
-  update(find("#node"), h("b", {}, status.name), ` · ${status.version}`,
-    plane.up && (revision ? ` · revision ${revision}` : " · from files"),
-    plane.files_differ && " · files differ", plane.last_reload_failed && " · last reload failed");
-  update(find("#caller"), caller.name && `${caller.name} · ${caller.role}`);
-  showAccount();
+/** Reports an error that is a bug of the page, and returns it. @param {unknown} error */
+function failure(error) {
+  if (!(error instanceof ApiError)) reportError(error);
+  return /** @type {Error} */ (error);
 }
 
-function showAccount() {
-  update(find("#account"), hasToken() ? "Sign out" : "Sign in");
-  find("#account").hidden = false;
+/** Loads the open section, unless it is still loading. */
+async function refreshView() {
+  if (!shown || shown.age.askedMs !== undefined) return;
+  const { section, view, age } = shown;
+  const { caller: { role }, traffic } = node;
+  age.ask(Date.now());
+  const error = section.isUsed && !traffic ? NO_DATA_PLANE
+    : await view?.refresh({ role, traffic }).then(() => undefined, failure);
+  age.settle(Date.now(), error);
+  if (traffic && !node.traffic) refreshView(); // the data plane has failed meanwhile
+  else draw();
 }
 
-/** @param {string} state @param {string} problem empty if there is none */
-function showConnection(state, problem) {
-  update(find("#connection"), badge(state, problem ? "bad" : "good"));
-  update(find("#problem"), problem);
-}
-
-/** @param {() => boolean} isCurrent false once a later poll has started */
-async function refresh(isCurrent) {
+/** @returns {Promise<import("./header.js").Node>} */
+async function readNode() {
   // A wrong token delays the client's next requests, so only one request tries it.
   const caller = await get("whoami");
   const status = await get("status");
-  const planeUp = status.dataplane.up && !status.dataplane.stuck;
+  const works = status.dataplane.up && !status.dataplane.stuck;
   await loadHistory();
-  const traffic = planeUp ? await get("traffic") : undefined;
-  if (!isCurrent()) return;
-  record(traffic);
-  lastTraffic = traffic ?? lastTraffic;
-  showNode(caller, status);
-  update(find("#vrrp"), roleBadge(traffic));
-  if (!view || caller.role !== role) {
-    role = caller.role;
-    view = openSection();
-  }
-  showSections();
-  await view.refresh({ role, planeUp, traffic });
-  if (!isCurrent()) return;
-  if (status.dataplane.stuck) {
-    showConnection("stuck", "The data plane makes no progress.");
-  } else if (!planeUp) {
-    showConnection("no data plane", `The data plane is not running: ${status.dataplane.why}`);
-  } else if (status.refused_update) {
-    updatedMs = Date.now();
-    showConnection("update refused",
-      `The data plane has refused revision ${status.active_revision}. `
-      + "The Cluster section has the reason.");
-  } else if (hasToken() && role === "nobody") {
-    showConnection("waiting", "This node cannot verify tokens until it has reached a leader.");
-  } else {
-    updatedMs = Date.now();
-    showConnection("live", "");
-  }
+  return { caller, status, traffic: works ? await get("traffic") : undefined };
 }
 
-/** @param {unknown} error */
-function showFailure(error) {
+/** @param {import("./header.js").Node} next */
+function acceptNode(next) {
+  const needsView = !shown || next.caller.role !== node.caller.role;
+  node = next;
+  nodeAge.settle(Date.now());
+  record(node.traffic);
+  allowTables(node.traffic !== undefined);
+  if (needsView) openSection();
+  refreshView();
+}
+
+/** @param {Error} error */
+function loseNode(error) {
   if (error instanceof ApiError && error.status === 401 && hasToken()) {
-    toast(`Signed out: ${error.message}`);
-    signOut();
+    notify(`You are signed out, because ${error.message}. Sign in with a valid token.`);
+    changeToken(null);
     return;
   }
-  if (error instanceof ApiError && error.status === 401) showAccount(); // for a foreign Host
-  const isOffline = error instanceof ApiError && error.status === 0;
-  if (isOffline) record(undefined);
-  const age = updatedMs ? ` The figures are from ${clock(updatedMs)}.` : "";
-  showConnection(isOffline ? "reconnecting" : "error", /** @type {Error} */ (error).message + age);
-  if (!(error instanceof ApiError)) reportError(error);
+  record(undefined);
+  nodeAge.settle(Date.now(), error);
+  if (shown) shown.age.error = error;
 }
 
 /** Refreshes now, and then periodically while the tab is visible. */
 async function poll() {
   const own = ++generation;
-  const isCurrent = () => own === generation;
   clearTimeout(timer);
-  if (document.hidden) return;
-  try {
-    await refresh(isCurrent);
-  } catch (error) {
-    if (isCurrent()) showFailure(error);
+  if (document.hidden) {
+    nodeAge.askedMs = undefined; // nothing waits for the response
+    return;
   }
-  if (isCurrent()) timer = setTimeout(poll, own === 1 ? FIRST_POLL_MS : POLL_MS);
+  nodeAge.ask(Date.now());
+  const result = await readNode().catch(failure);
+  if (own !== generation) return;
+  timer = setTimeout(poll, own === 1 ? FIRST_POLL_MS : POLL_MS);
+  if (result instanceof Error) loseNode(result);
+  else acceptNode(result);
+  draw();
+}
+
+/** The former role ends at once, also if the control plane is down. @param {string | null} token */
+function changeToken(token) {
+  setToken(token);
+  node = { ...node, caller: NOBODY };
+  nodeAge.receivedMs = undefined;
+  openSection();
+  poll();
 }
 
 async function signIn() {
   const input = /** @type {HTMLInputElement} */ (find("#token"));
   find("#clear-text").hidden = isSecureContext;
-  if (await accepted("#sign-in")) setToken(input.value.trim());
+  if (await accepted("#sign-in")) {
+    notify("");
+    changeToken(input.value.trim());
+  }
   input.value = "";
-  poll();
-}
-
-function signOut() {
-  setToken(null);
-  role = "nobody";
-  openSection();
-  poll();
 }
 
 /** A link may carry a token as `#token=...`. Browsers do not send that part to a server. */
@@ -208,15 +217,27 @@ function navigate() {
   const token = /^#token=([!-~]+)$/.exec(location.hash)?.[1];
   if (token) {
     setToken(token);
+    notify("");
     history.replaceState(null, "", location.pathname);
   }
-  if (view) openSection();
+  if (shown) openSection();
   poll();
 }
 
+/** The second click of a double click would hit a changed button. @param {MouseEvent} event */
+function ignoreSecondClick(event) {
+  if (event.detail < 2 || !targetOf(event, "[data-action], dialog button, #account")) return;
+  event.preventDefault();
+  event.stopPropagation();
+}
+
+addEventListener("click", ignoreSecondClick, { capture: true });
 find("#skip").addEventListener("click", () => find("main").focus());
-find("#account").addEventListener("click", () => (hasToken() ? signOut() : signIn()));
+find("#account").addEventListener("click", () => (hasToken() ? changeToken(null) : signIn()));
+find("#absence button").addEventListener("click", signIn);
+find("#message button").addEventListener("click", () => notify(""));
 addEventListener("hashchange", navigate);
 document.addEventListener("visibilitychange", poll);
 matchMedia("(prefers-color-scheme: dark)").addEventListener("change", poll);
+setInterval(draw, DRAW_MS);
 navigate();

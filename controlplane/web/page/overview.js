@@ -1,5 +1,5 @@
 // The overview: what needs attention, key figures, charts, and cycles per stage.
-import { get } from "./api.js";
+import { get, getTable } from "./api.js";
 import { attentionCard } from "./attention.js";
 import { ChartCard, hasCharts } from "./charts.js";
 import { h, link, tile, update } from "./dom.js";
@@ -154,6 +154,11 @@ export function record(traffic) {
   history.push(entryOf(time, before, traffic));
 }
 
+/** Returns the latest sample, also while the data plane is down. */
+export function lastSample() {
+  return history.findLast(({ traffic }) => traffic)?.traffic;
+}
+
 /** Sorted by name, so that colours stay put. @param {Values[]} all @param {string[]} names */
 function frequentReasons(all, names) {
   const totals = names.map((name) => ({ name, count: sum(all.map((each) => each[name] ?? 0)) }));
@@ -161,8 +166,10 @@ function frequentReasons(all, names) {
     .slice(0, REASONS_MAX).map(({ name }) => name).sort();
 }
 
-function trafficTiles() {
-  const { charts, traffic } = history.at(-1) ?? {};
+/** @param {typeof history[0] | undefined} entry the last one with a sample */
+function trafficTiles(entry) {
+  const { charts, traffic } = entry ?? {};
+  const isPresent = entry === history.at(-1);
   /** @type {[string, format.Value, format.Format][]} */
   const figures = [
     ["Requests per second", charts?.Requests?.all, format.count],
@@ -172,7 +179,8 @@ function trafficTiles() {
     ["Flow table entries", traffic?.totals.flow_entries, format.count],
     ["Route latency, p99", charts?.["Route latency"]?.p99, format.microseconds],
   ];
-  return figures.map(([label, value, text]) => value !== undefined && tile(label, text(value)));
+  return figures.map(([label, value, text]) =>
+    value !== undefined && tile(label, text(isPresent ? value : null)));
 }
 
 /**
@@ -198,7 +206,7 @@ function stageBars() {
 
 async function serverHealth() {
   const pages = await Promise.all(["pool-servers", "servers"].map(
-    (table) => get(`dataplane/${table}`, { state: DOWN_STATES.join(), limit: DOWN_SHOWN })));
+    (table) => getTable(table, { state: DOWN_STATES.join(), limit: DOWN_SHOWN })));
   const count = (/** @type {string} */ state) => sum(pages.map((page) => page.states[state] ?? 0));
   return {
     all: sum(pages.map((page) => page.total)) - count("removed"),
@@ -241,30 +249,32 @@ export function overview() {
       card.element.hidden = names.length === 0;
       if (names.length > 0) card.show(points, shown, empty ?? "");
     }
-    stageCard.hidden = !known?.traffic?.groups.stage_cycles;
+    stageCard.hidden = !history.at(-1)?.traffic?.groups.stage_cycles;
     update(stages, ...stageBars());
-    update(tiles, ...trafficTiles(), health &&
+    update(tiles, ...trafficTiles(known), health &&
       tile("Servers in service", `${format.exact(health.active)} of ${format.exact(health.all)}`));
   }
 
   return {
     element: h("div", {}, !hasCharts && h("p", { class: "notice warn" }, noCharts), alerts, tiles,
       h("div", { class: "charts" }, ...cards.map(({ card }) => card.element), stageCard)),
-    async refresh({ role, planeUp }) {
+    async refresh({ role, traffic }) {
       const isSignedIn = role !== "nobody";
-      const attention = await attentionCard(isSignedIn, planeUp);
-      health = undefined;
-      try {
-        if (isSignedIn && planeUp) health = await serverHealth();
-      } finally {
-        update(alerts, attention, health && health.down > 0 && downServers(health),
-          !attention && health?.down === 0 &&
-            h("p", { class: "notice good" }, "Nothing needs attention."),
-          !isSignedIn && h("p", { class: "muted" },
-            "Sign in to see problems with servers, certificates and revisions."));
-        draw();
-      }
+      const attention = await attentionCard(isSignedIn, traffic !== undefined);
+      let warning = "";
+      health = !isSignedIn || !traffic ? undefined : await serverHealth().catch((error) => {
+        if (!error.status) throw error; // a refusal must not hide the rest of the overview
+        warning = `The servers are not checked: ${error.message}`;
+        return undefined;
+      });
+      update(alerts, attention, health && health.down > 0 && downServers(health),
+        warning && h("p", { class: "notice warn" }, warning),
+        !attention && health?.down === 0 &&
+          h("p", { class: "notice good all-clear" }, "Nothing needs attention."),
+        !isSignedIn && h("p", { class: "muted" },
+          "Sign in to see problems with servers, certificates and revisions."));
+      draw();
     },
-    close: () => cards.forEach(({ card }) => card.chart?.destroy()),
+    close: () => cards.forEach(({ card }) => card.close()),
   };
 }

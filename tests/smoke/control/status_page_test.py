@@ -14,7 +14,7 @@ from browser import ENTER, ESCAPE, TAB, Browser
 from certificates import Authority, backdate
 from lab import own_processor, wait_until
 from networks import Routed, vip
-from pair import Pair, drained, has_keepalived, wait_for_role
+from pair import Pair, drained, has_keepalived, stopped, wait_for_role
 from plane import Control, best_driver
 from servers import wait_for_listener
 from streams import request_once
@@ -23,6 +23,7 @@ from survivors import write_secret
 PAGE = "http://127.0.0.1:9600/"
 MARKUP = "<img/src=x/onerror=alert(1)>"
 BACKENDS = 1000
+LONG = "checkout_service_production_eu_central_1_blue_canary_0042"  # without a place to break
 SECTIONS = ("overview", "vips", "pools", "routes", "backends", "certificates", "guards", "waf",
             "bans", "cache", "log", "failover", "cluster", "revisions")
 SERVERS = "[data-key=servers]"
@@ -37,6 +38,7 @@ def configuration(network, driver):
     members[1]["weight"] = 3
     origin = [{"name": "s1", "address": "127.0.0.1:9001"}]
     spare = {"name": "spare", "address": "127.0.0.1:9003", "weight": 0}
+    retired = {"name": "retired", "state": "drain"}
     health = {"check": "http", "body": MARKUP, "interval": "1s", "fall": 1}
     path = network.plane.lab.path
     authority = Authority(path("ca"))
@@ -56,6 +58,8 @@ def configuration(network, driver):
         "pools": [{"name": "web", "forward": "nat", "members": members},
                   {"name": "lost", "forward": "nat",
                    "members": [{"name": "s1", "address": "10.2.0.99"}]},
+                  {"name": f"p{LONG[1:]}", "forward": "nat", "members": [
+                      {"name": LONG, "address": "10.2.0.11"}, {**retired, "address": "10.2.0.12"}]},
                   {"name": "wide", "forward": "nat", "members": [
                       {"name": f"m{i}", "address": "10.2.0.11", "port": 1000 + i}
                       for i in range(600)]}],
@@ -73,10 +77,16 @@ def configuration(network, driver):
              "cache": {"default-lifetime": "1h"}},
             {"name": "limited", "paths": ["/limited"], "backend": "app", "rate-limits": ["few"]},
             {"name": "dead", "paths": ["/dead"], "backend": "dead"},
-            {"name": "markup", "path-regex": [MARKUP], "backend": "sick", "waf": "on"}],
+            {"name": "markup", "path-regex": [MARKUP], "backend": "sick", "waf": "on"},
+            {"name": LONG, "hosts": [f"{LONG.replace('_', '')}.example.com"], "backend": LONG},
+            *({"name": f"r{i}", "paths": [f"/r{i}"], "backend": "app"} for i in range(300)),
+            {"name": "broken", "paths": ["/broken"], "respond": {"status": 500}}],
         "backends": [{"name": "app", "servers": [*origin, spare]},
                      {"name": "sick", "servers": origin, "health": health},
-                     *({"name": f"b{i}", "servers": origin} for i in range(3, BACKENDS)),
+                     {"name": LONG, "sticky-cookie": "server", "servers": [
+                         {"name": LONG, "address": "127.0.0.1:9001"},
+                         {**retired, "address": "127.0.0.1:9004"}]},
+                     *({"name": f"b{i}", "servers": origin} for i in range(4, BACKENDS)),
                      {"name": "dead", "servers": [{"name": "s1", "address": "127.0.0.1:9002"}]}]})
     return config
 
@@ -155,7 +165,7 @@ class StatusPage(harness.SharedLabTest):
         self.assertRegex(self.browser.wait_for(".stage", "rx"), r"^rx\s*idle$")
         self.assertRegex(self.browser.wait_for(".stage", "tx"), r"^tx\s*[1-9]")
         self.assertRegex(self.browser.wait_for("[data-key='Flow table entries'] dd"), r"^[1-9]")
-        self.browser.wait_for(".tile", " of 1,604")
+        self.browser.wait_for(".tile", " of 1,607")
         servers = self.api("/v1/dataplane/servers?parent=app", "viewer")[1]
         self.assertEqual((2, 1), (servers["matched"], servers["in_service"]))
         self.browser.wait_for(".down li", "sick / s1 down response does not match `body`")
@@ -238,7 +248,7 @@ class StatusPage(harness.SharedLabTest):
 
     def test_a_thousand_backends_are_paged_and_searched(self):
         self.open("backends", "viewer")
-        self.browser.wait_for(f"{SERVERS} .pager", "1–25 of 1,001")
+        self.browser.wait_for(f"{SERVERS} .pager", "1–25 of 1,002")
         self.browser.wait_for(f"{SERVERS} tbody tr:first-child", "s1 sick ")
         self.browser.wait_for("[data-key=backends] tbody tr:first-child", "sick down")
         self.browser.evaluate("performance.clearResourceTimings()")
@@ -255,6 +265,73 @@ class StatusPage(harness.SharedLabTest):
                               ("shares", 400), ("shares?parent=%ff", 400),
                               ("shares?parent=none", 404), ("flows", 404)):
             self.assertEqual(status, self.api(f"/v1/dataplane/{query}", "viewer")[0], query)
+
+    def test_a_search_finds_an_address_with_its_port_and_stays(self):
+        def assert_found():
+            self.browser.wait_for(f"{SERVERS} tbody tr:only-child", "spare app 127.0.0.1:9003")
+            self.assertEqual("127.0.0.1:9003", self.browser.evaluate(
+                "document.querySelector(arguments[0]).value", f"{SERVERS} input"))
+        self.open("backends", "viewer")
+        self.browser.click(f"{SERVERS} input")
+        self.browser.press("127.0.0.1:9003")
+        assert_found()
+        self.browser.command("/refresh")
+        assert_found()
+        self.browser.click(f"{SERVERS} tbody a")
+        self.browser.wait_for("[data-key='app/s1']")
+        self.browser.command("/back")
+        assert_found()
+
+    def test_a_failing_route_needs_attention_and_comes_first(self):
+        for _ in range(10):
+            self.assertEqual([500, 200], [request_once(path).status for path in ("/broken", "/r0")])
+        self.open("overview", "viewer")
+        self.browser.wait_for(".attention li", "Route broken failing 100% of 10 recent responses")
+        self.assertNotRegex(self.browser.texts(".attention")[0], "Route (r0|limited)")
+        self.browser.click(".attention [href^='#routes']")
+        self.browser.wait_for("[data-key=routes] tbody tr:first-child", "broken ")
+        self.assertEqual(["100%"], self.browser.texts("[data-key='/broken'] .bad"))
+        self.assertEqual(["0%"], self.browser.texts("[data-key='/r0'] [data-label^='5xx']"))
+
+    def test_no_percentile_exceeds_the_slowest_request(self):
+        names = [f"r{i}" for i in range(1, 11)]
+        for name in names:
+            request_once(f"/{name}")
+        routes = {each["name"]: each for each in self.dataplane.ask("show", "routes")["routes"]}
+        for route in map(routes.get, names):
+            self.assertLessEqual(max(route["p99_us"], route["first_byte_p99_us"]),
+                                 route["slowest_us"])
+            self.assertGreaterEqual(route["p99_us"], 0.8 * route["slowest_us"])
+
+    def test_long_names_leave_space_for_the_figures(self):
+        request_once("/", {"Host": f"{LONG.replace('_', '')}.example.com"})
+        self.open("backends", "operator")
+        for section, table in (("backends", "servers"), ("routes", "routes"),
+                               ("pools", "pool-servers")):
+            self.browser.open(f"{PAGE}#{section}")
+            self.browser.wait_for(f"[data-key={table}] td", LONG)
+            self.assertEqual([], self.browser.evaluate(TOO_WIDE), section)
+
+    def test_a_double_click_undrains_once(self):
+        button = "[data-key='b9/s1'] button"
+        self.weirctl("drain", "b9", "s1")
+        self.addCleanup(self.weirctl, "undrain", "b9", "s1")
+        self.open("backends?parent=b9", "operator")
+        self.browser.wait_for(button, "Undrain")
+        self.browser.click_with_count(button, 1)
+        self.browser.wait_for(button, "Drain")
+        self.browser.click_with_count(button, 2)
+        self.assertEqual([], self.browser.texts("dialog[open]"))
+        self.browser.click_with_count(button, 1)
+        self.browser.wait_for("dialog[open]", "Drain s1 of b9?")
+        self.browser.press(ESCAPE)
+
+    def test_a_server_that_the_file_drains_has_no_button(self):
+        self.open("backends", "operator")
+        for section, parent in ("backends", LONG), ("pools", f"p{LONG[1:]}"):
+            self.browser.open(f"{PAGE}#{section}?parent={parent}")
+            self.browser.wait_for(f"[data-key='{parent}/retired']", "by the configuration")
+            self.assertEqual(["Drain"], self.browser.texts("[data-action]"))
 
     def test_an_operator_drains_with_the_keyboard(self):
         self.open("pools?parent=web", "operator")
@@ -287,6 +364,14 @@ class StatusPage(harness.SharedLabTest):
         self.browser.wait_for("[data-key='app/spare']", "active weight 0")
         self.browser.click("[data-key='app/s1'] button")
         self.browser.wait_for("dialog[open]", "This is the last server of app in service.")
+        self.browser.wait_for("dialog[open]", "gets no new requests")
+        self.browser.press(ESCAPE)
+
+    def test_it_says_that_sticky_clients_stay(self):
+        self.open(f"backends?parent={LONG}", "operator")
+        self.browser.click("[data-action]")
+        self.assertNotIn("no new requests",
+                         self.browser.wait_for("dialog[open]", "sticky cookie stay on this server"))
         self.browser.press(ESCAPE)
 
     def test_the_overview_lists_a_dead_server_without_health_checks(self):
@@ -295,11 +380,15 @@ class StatusPage(harness.SharedLabTest):
             return any("dead / s1 breaker-" in text for text in self.browser.texts(".down li"))
         self.open("overview", "viewer")
         wait_until(is_listed, 30, "the dead server in the overview")
+        self.browser.wait_for(".down li", "connection refused, for ")
+        self.browser.click(".down [href*='parent=dead']")
+        self.browser.wait_for("[data-key='/dead']", " s ago: refused")
 
     def test_it_follows_roles(self):
         self.open("backends", "viewer")
         self.browser.wait_for(f"{SERVERS} tbody tr")
         self.assertEqual([], self.browser.texts("[data-action]"))
+        self.browser.wait_for(SERVERS, "Draining needs the role operator.")
         self.assertEqual(403, self.api("/v1/server.drain", "viewer",
                                        {"pool": "app", "member": "s1"})[0])
         self.browser.click("#account")
@@ -314,11 +403,23 @@ class StatusPage(harness.SharedLabTest):
         self.browser.click("main button")
         self.browser.press(token + ENTER)
         self.browser.wait_for("[data-action]", "Drain")
+        self.assertNotIn("needs the role", self.browser.wait_for(SERVERS))
         self.assertEqual(["", f"{PAGE}#backends"],
                          self.browser.evaluate("[document.cookie, location.href]"))
         self.weirctl("token", "revoke", "brief")
-        self.browser.wait_for("#toast", "Signed out")
+        self.browser.wait_for("#message", "signed out, because the token is unknown or has been")
         self.assertEqual([], self.browser.texts("main table"))
+
+        for token, reason in (("wrong", "is unknown or has been revoked"),
+                              (self.weirctl("token", "create", "short", "viewer", "--ttl", "1s"),
+                               "has expired")):
+            self.browser.click("#account")
+            self.browser.press(token.strip() + ENTER)
+            self.browser.wait_for("#message span", f"because the token {reason}. Sign in")
+        self.browser.open(f"{PAGE}#cluster")
+        self.browser.wait_for("tbody tr")
+        self.browser.click("#message button")
+        self.assertEqual([], self.browser.texts("#message"))
 
     def test_markup_in_paths_comments_and_diffs_stays_text(self):
         self.weirctl("config", "commit", self.dataplane.file)
@@ -381,22 +482,64 @@ class StatusPage(harness.SharedLabTest):
             self.browser.devtools("Network.setBlockedURLs", urls=[])
             self.browser.command("/refresh")
 
-    def test_it_recovers_when_the_daemons_restart(self):
+    def assert_stale(self, words):
+        self.assertRegex(self.browser.wait_for("#age"), r"^These figures are from .*, \d+ s ago")
+        self.browser.wait_for(".stale", words)
+
+    def wait_until_live(self):
+        wait_until(lambda: self.browser.texts("#connection, #age, .stale, #absence") == ["live"],
+                   30, "current figures")
+
+    def test_a_hung_data_plane_is_stuck(self):
         self.open("overview", "viewer")
-        self.wait_for_rate("Requests", "all")
+        self.browser.wait_for(".tile", "Servers in service")
+        with stopped(self.dataplane.process.pid):
+            wait_until(lambda: self.browser.texts("#connection") == ["stuck"], 9, "stuck")
+            self.browser.wait_for(".attention li", "stuck its data plane has made no progress")
+            self.browser.wait_for(".tile", "Requests per second –")
+            self.browser.click("nav [href='#vips']")
+            self.browser.wait_for("main", "The figures of this section are not available.")
+        self.wait_until_live()
+        self.browser.wait_for("tbody tr", "www 10.1.0.100:80")
+
+    def test_a_hung_control_plane_leaves_figures_with_their_age(self):
+        self.open("pools?parent=web", "viewer")
+        self.browser.wait_for("[data-key='web/s1']", "active")
+        with stopped(self.control.process.pid):
+            self.browser.wait_for("#problem", "The control plane does not respond")
+            self.assert_stale("s1 web 10.2.0.11 active")
+        self.wait_until_live()
+
+    def test_it_recovers_when_the_daemons_restart(self):
+        self.open("backends?parent=app", "viewer")
+        self.browser.wait_for("[data-key='app/s1']", "active")
+        tabs = self.browser.texts("nav a")
         harness.assert_clean_end(self.dataplane)
         self.browser.wait_for("#problem", "The data plane is not running")
+        self.assert_stale("s1 app 127.0.0.1:9001 active")
+        self.browser.command("/refresh")
+        for section in "backends", "pools", "vips":
+            self.browser.click(f"nav [href='#{section}']")
+            self.browser.wait_for(f"nav [aria-current][href='#{section}']")
+            self.browser.wait_for("main", "The figures of this section are not available.")
+        self.assertLessEqual(set(tabs) - {"Bans"}, set(self.browser.texts("nav a")))
+        self.browser.click("nav [href='#overview']")
         self.browser.wait_for(".attention li", "down its data plane is not running")
+        self.browser.wait_for(".tile", "Packets per second –")
         harness.assert_clean_end(self.control)
         self.browser.wait_for("#problem", "The control plane does not respond")
+        self.browser.click("#account")
+        self.assertEqual(["", "Sign in"], self.browser.texts("#caller, #account"))
+        self.browser.click("#account")
+        self.browser.press(self.tokens["viewer"] + ENTER)
         self.dataplane.start(resolved=False)
         self.control.start(self.here)
-        self.browser.wait_for("#connection", "live")
+        self.wait_until_live()
         self.browser.wait_for("#caller", "viewer")
         self.wait_for_rate("Requests", "all")
         rates = self.browser.evaluate(f"{REQUESTS}.data.datasets[0].data.map((point) => point.y)")
         shape = "".join("-" if rate is None else "x" for rate in rates)
-        self.assertRegex(shape, r"x--+x+$")
+        self.assertRegex(shape, r"--+x+$")
         # The visitors send at most 30 requests per second.
         self.assertTrue(all(0 <= rate < 100 for rate in rates if rate is not None), rates)
 
@@ -435,22 +578,25 @@ class GuardedPair(harness.SharedLabTest):
         here = cls.first.namespace
         cls.enterClassContext(here.entered())
         here.run(cls.first.weirctl, "api-key", "create", cls.keys, "ann")
-        controls = [Control(plane.socket, harness.BUILD, f"10.9.0.{host}:9600")
-                    for host, plane in enumerate(cls.planes, 1)]
-
-        def weirctl(*words):
-            return here.run(cls.first.weirctl, *words, "--controlplane", controls[0].socket).stdout
+        cls.controls = controls = [
+            Control(plane.socket, harness.BUILD, f"10.9.0.{host}:9600")
+            for host, plane in enumerate(cls.planes, 1)]
         for plane, control, role in zip(cls.planes, controls, ("active", "standby")):
             cls.addClassCleanup(harness.assert_clean_end, plane)
             wait_for_role(plane.start(), role)
             control.command += ["--name", plane.namespace.short]
             if plane is cls.second:
-                token = json.loads(weirctl("--json", "cluster", "token"))["token"]
+                token = json.loads(cls.weirctl("--json", "cluster", "token"))["token"]
                 control.command += ["--join", "10.9.0.1:9700", "--token", token]
             cls.addClassCleanup(harness.assert_clean_end, control.start(plane.namespace))
-        cls.token = weirctl("token", "create", "ann", "viewer").strip()
+        cls.token = cls.weirctl("token", "create", "ann", "operator").strip()
         cls.browser = Browser(here)
         cls.addClassCleanup(cls.browser.close)
+
+    @classmethod
+    def weirctl(cls, *words):
+        return cls.first.namespace.run(cls.first.weirctl, *words, "--controlplane",
+                                       cls.controls[0].socket).stdout
 
     def setUp(self):
         self.addCleanup(self.tell)
@@ -463,7 +609,7 @@ class GuardedPair(harness.SharedLabTest):
 
     def open(self, section, host=1):
         self.browser.open(f"http://10.9.0.{host}:9600/#token={self.token}")
-        self.browser.wait_for("#caller", "viewer")
+        self.browser.wait_for("#caller", "operator")
         self.browser.open(f"http://10.9.0.{host}:9600/#{section}")
 
     def row(self, table, words):
@@ -503,6 +649,22 @@ class GuardedPair(harness.SharedLabTest):
         self.assertRegex(self.row("rate-limits", "search"), r"&lt 17 \S+ 0 0 3$")
         self.open("guards", host=2)
         self.browser.wait_for(".tiles", "Blocked by limits 0 Blocked by the WAF 0")
+
+    def test_a_drain_without_quorum_is_not_confirmed(self):
+        self.open("pools?parent=nat4")
+        self.browser.click("[data-key='nat4/s1'] button")
+        self.browser.wait_for("dialog[open]")
+        with stopped(self.controls[1].process.pid):
+            self.browser.press(ENTER)
+            message = self.browser.wait_for("#message", "The drain of s1 of nat4 is not confirmed")
+            self.assertNotRegex(message, "Idempotency|Unix socket")
+            self.assertEqual("active", self.first.members("nat4")["s1"]["state"])
+            self.assertEqual([""], self.browser.texts("#toast"))
+        self.weirctl("drain", "nat4", "s1")
+        self.browser.wait_for("[data-key='nat4/s1'] button", "Undrain")
+        self.browser.click("[data-key='nat4/s1'] button")
+        self.browser.wait_for("#toast", "is no longer drained on 2 of 2 nodes")
+        self.assertEqual([], self.browser.texts("#message"))
 
     def test_waiting_rooms_show_their_queues(self):
         self.assertEqual({200: 2, 429: 5, 503: 13}, self.send(20, "/sale"))

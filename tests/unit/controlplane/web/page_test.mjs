@@ -2,9 +2,47 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 
+import { Age } from "../../../../controlplane/web/page/age.js";
+import { allowTables, getTable, NO_DATA_PLANE } from "../../../../controlplane/web/page/api.js";
 import { diff, hunks } from "../../../../controlplane/web/page/diff.js";
 import * as format from "../../../../controlplane/web/page/format.js";
 import { percentile, rate, secondsBetween } from "../../../../controlplane/web/page/rates.js";
+
+test("figures grow old without any error", () => {
+  const age = new Age();
+  const at = (nowMs) => [age.isCurrent(nowMs), age.isOverdue(nowMs)];
+  assert.deepEqual(at(0), [false, false]);
+  age.settle(1000);
+  assert.deepEqual(at(5999), [true, false]);
+  assert.deepEqual(at(999), [false, false]); // the clock was set back
+  assert.deepEqual(at(60000), [false, false]); // a hidden tab has asked for nothing
+  age.ask(60000);
+  age.ask(62000);
+  assert.deepEqual([at(62999), at(63000)], [[false, false], [false, true]]);
+  age.settle(64000);
+  assert.deepEqual(at(64000), [true, false]);
+  age.settle(65000, new Error());
+  assert.deepEqual([at(65000), age.receivedMs], [[false, false], 64000]);
+});
+
+test("requests for a stuck data plane take two connections, and can be cancelled", async () => {
+  let waiting = 0;
+  globalThis.sessionStorage = { getItem: () => null };
+  globalThis.fetch = (_, { signal }) => new Promise((_, reject) => {
+    signal.throwIfAborted();
+    waiting++;
+    signal.onabort = reject;
+  });
+  const pages = Array.from({ length: 9 }, () => getTable("routes", {}).catch((error) => error));
+  await new Promise(globalThis.setImmediate);
+  allowTables(false);
+  assert.deepEqual(await Promise.all(pages), Array(9).fill(NO_DATA_PLANE));
+  await assert.rejects(getTable("routes", {}), NO_DATA_PLANE);
+  assert.equal(waiting, 2);
+  allowTables(true);
+  globalThis.fetch = async () => ({ ok: true, json: async () => "rows" });
+  assert.equal(await getTable("routes", {}), "rows");
+});
 
 test("a restart or a lowered counter gives no rate", () => {
   const first = { run: "a", sampled_ms: 1000 };
