@@ -8,7 +8,7 @@ import { lookUp, nameColumn, numberColumn, PagedTable, rateColumn, tablesView } 
 
 const requestsColumn = rateColumn("Requests/s", "requests");
 const latencyColumns = [
-  numberColumn("p50 (2 min)", "p50_us", microseconds),
+  numberColumn("p50 (2\u00a0min)", "p50_us", microseconds),
   numberColumn("p99", "p99_us", microseconds),
   numberColumn("Slowest", "slowest_us", microseconds),
 ];
@@ -19,7 +19,7 @@ export function errorShare({ recent_5xx: errors, recent_requests: requests }) {
 }
 
 /** @type {import("./table.js").Column} */
-const errorsColumn = { title: "5xx (2 min)", kind: "number",
+const errorsColumn = { title: "5xx (2\u00a0min)", kind: "number",
   cell: (row) => (row.state === "failing" ? badge(errorShare(row), "bad") : errorShare(row)) };
 
 /** @param {string} name */

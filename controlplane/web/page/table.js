@@ -16,7 +16,8 @@ const SEARCH_DELAY_MS = 200;
 const SEARCH_ROWS_MIN = 10;
 const RATE_S = 10; // a shorter time makes the rates of a quiet site jump
 const AGE_SHOWN_MS = 5000; // the control plane reuses the sample of a large table for longer
-const UNBROKEN_MAX = 21; // an IPv4 address with its port stays on one line
+/** Cells of these kinds wrap only beyond this many characters. @type {Record<string, number>} */
+const UNBROKEN_MAX = { code: 21, name: 10 };
 const FILTERS = ["search", "state", "parent", "names"];
 const LOOK_UP_MAX = 100; // so many names fit in the API's limit on request headers
 
@@ -29,7 +30,8 @@ function keyOf(row) {
 /** @param {Column} column @param {Row} row */
 function tableCell({ title, kind, cell }, row) {
   const content = cell(row);
-  const length = kind === "code" ? Math.min(String(content).length, UNBROKEN_MAX) : 0;
+  const text = content instanceof Node ? content.textContent : content;
+  const length = Math.min((text || "").length, UNBROKEN_MAX[kind ?? ""] ?? 0);
   return h("td", { class: kind, "data-label": title },
     length > 0 ? h("div", { style: `min-width: ${length + 0.5}ch` }, content) : content);
 }

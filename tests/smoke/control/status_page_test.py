@@ -319,12 +319,14 @@ class StatusPage(harness.SharedLabTest):
         self.open("backends?parent=b9", "operator")
         self.browser.wait_for(button, "Undrain")
         self.browser.click_with_count(button, 1)
+        self.browser.wait_for("#toast", "s1 of b9 is no longer drained on 1 of 1 nodes")
         self.browser.wait_for(button, "Drain")
         self.browser.click_with_count(button, 2)
+        self.weirctl("drain", "b9", "s1")
+        self.browser.wait_for(button, "Undrain")
         self.assertEqual([], self.browser.texts("dialog[open]"))
         self.browser.click_with_count(button, 1)
-        self.browser.wait_for("dialog[open]", "Drain s1 of b9?")
-        self.browser.press(ESCAPE)
+        self.browser.wait_for(button, "Drain")
 
     def test_a_server_that_the_file_drains_has_no_button(self):
         self.open("backends", "operator")
