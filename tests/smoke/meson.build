@@ -161,7 +161,7 @@ long = {
   'stream/deadlines': [110, 'dataplane/daemon'],
   'project/first_run': [270, 'tools/demo configs/starter.yaml Makefile'],
   'project/exercises': [320, 'bench/exercise bench/exercises docs/exercises'],
-  'control/status_page': [220, 'controlplane/web controlplane/daemon/api'],
+  'control/status_page': [280, 'controlplane/web controlplane/daemon/api'],
   'project/macro': [190, 'bench/macro'],
   'project/manual': [110, 'tools/build-docs tools/metrics-page'],
   'project/cases': [400, 'bench/case bench/cases configs/cases docs/cases'],

@@ -321,6 +321,7 @@ struct pools_reply {
     const struct daemon *daemon;
     json_t *by_name; // pool name -> its object, borrowed by it
     json_t *pools;
+    const json_t *config_drains;
     struct show_range range;
 };
 
@@ -350,6 +351,21 @@ static const struct config_pool *pool_named(const struct config *config, const c
     return NULL;
 }
 
+// Returns {POOL: {MEMBER: true}} for the members whose `state` keeps them out of service.
+static json_t *list_config_drains(const struct config *config)
+{
+    json_t *drains = json_object();
+    for (uint32_t p = 0; p < config->pool_count; p++) {
+        const struct config_pool *pool = &config->pools[p];
+        for (uint32_t m = 0; m < pool->member_count; m++) {
+            if (pool->members[m].state != CONFIG_MEMBER_ACTIVE)
+                json_object_set(get_or_add(drains, pool->name, json_object), pool->members[m].name,
+                                json_true());
+        }
+    }
+    return drains;
+}
+
 static void add_member(void *context, const struct plane_member_view *view)
 {
     struct pools_reply *to = context;
@@ -374,6 +390,8 @@ static void add_member(void *context, const struct plane_member_view *view)
                   counted(daemon, "weir_member_reply_packets_total", view->slot), "reply_bytes",
                   counted(daemon, "weir_member_reply_bytes_total", view->slot), "flows_created",
                   counted(daemon, "weir_member_flows_created_total", view->slot));
+    const json_t *drains = json_object_get(to->config_drains, view->pool);
+    json_object_set_new(item, "config_drained", json_boolean(get_flag(drains, view->name)));
     json_t *around = pool_object(to, view->pool, pool);
     json_array_append_new(json_object_get(around, "members"), item);
     if (view->panics)
@@ -383,7 +401,9 @@ static void add_member(void *context, const struct plane_member_view *view)
 void show_pools(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     struct daemon *daemon = context;
+    json_auto_t *config_drains = list_config_drains(daemon->config);
     struct pools_reply to = {.daemon = daemon,
+                             .config_drains = config_drains,
                              .by_name = json_object(),
                              .pools = json_array(),
                              .range = show_range_of(arguments)};

@@ -21,14 +21,24 @@ json_t *show_with_window(const struct daemon *daemon, json_t *result)
     return result;
 }
 
+// A quantile is estimated within its bucket, which may reach beyond the slowest request.
+static json_t *latency(const struct recent_view *view, enum recent_latency which, double share)
+{
+    json_t *value = quantile(&view->latencies[which], share);
+    const double slowest_us = (double)view->slowest_ns / NANOSECONDS_PER_MICROSECOND;
+    if (json_real_value(value) > slowest_us)
+        json_real_set(value, slowest_us);
+    return value;
+}
+
 void show_set_latency(json_t *item, const struct recent_view *view)
 {
     const struct histogram *first_byte = &view->latencies[RECENT_FIRST_BYTE];
     const struct histogram *whole = &view->latencies[RECENT_WHOLE];
-    json_object_set_new(item, "first_byte_p50_us", quantile(first_byte, 0.5));
-    json_object_set_new(item, "first_byte_p99_us", quantile(first_byte, 0.99));
-    json_object_set_new(item, "p50_us", quantile(whole, 0.5));
-    json_object_set_new(item, "p99_us", quantile(whole, 0.99));
+    json_object_set_new(item, "first_byte_p50_us", latency(view, RECENT_FIRST_BYTE, 0.5));
+    json_object_set_new(item, "first_byte_p99_us", latency(view, RECENT_FIRST_BYTE, 0.99));
+    json_object_set_new(item, "p50_us", latency(view, RECENT_WHOLE, 0.5));
+    json_object_set_new(item, "p99_us", latency(view, RECENT_WHOLE, 0.99));
     json_object_set_new(item, "slowest_us",
                         histogram_count(first_byte) + histogram_count(whole) > 0
                             ? json_real((double)view->slowest_ns / NANOSECONDS_PER_MICROSECOND)

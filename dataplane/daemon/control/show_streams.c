@@ -143,8 +143,11 @@ static void set_listeners_and_guards(json_t *item, const struct config *config, 
 void show_routes(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     const struct daemon *daemon = context;
+    struct show_range range = show_range_of(arguments);
     json_t *routes = json_array();
     for (uint32_t i = 0; i < daemon->config->http_route_count; i++) {
+        if (!show_range_takes(&range))
+            continue;
         uint32_t slot = streams_slot(daemon->streams, LEDGER_ROUTE, i);
         struct recent_view recent = {.slowest_ns = 0};
         streams_read_recent(daemon->streams, RECENT_ROUTE, slot, &recent);
@@ -156,6 +159,7 @@ void show_routes(void *context, const json_t *arguments, struct ipc_reply *reply
         json_array_append_new(routes, item);
     }
     reply->result = show_with_window(daemon, json_pack("{s:o}", "routes", routes));
+    show_range_end(&range, reply->result);
 }
 
 // What a server's requests, or those of several, came to.
@@ -248,6 +252,7 @@ void show_backends(void *context, const json_t *arguments, struct ipc_reply *rep
         json_t *item = json_pack("{s:s, s:s, s:i}", "name", backend->name, "balancer",
                                  config_stream_balancer_text(backend->balancer), "servers",
                                  (int)backend->server_count);
+        json_object_set_new(item, "sticky", json_boolean(backend->sticky_cookie != NULL));
         set_state(item, daemon, i, server - backend->server_count);
         set_served(item, &served);
         // Whom clients of this backend asked, where a request counts once.
@@ -287,6 +292,8 @@ static json_t *server_item(const struct daemon *daemon, const struct config_back
         "weight", (int)server->weight, "priority", (int)server->priority, "state", view.state,
         "why", view.why ? ipc_text(view.why) : json_null(), "out_workers", (int)view.workers);
     json_object_set_new(item, "since_s", seconds_since(view.why, view.since_ms));
+    json_object_set_new(item, "config_drained",
+                        json_boolean(server->state != CONFIG_MEMBER_ACTIVE));
     set_address(item, &server->address);
     json_object_set_new(item, "resolved", addresses_in_use(daemon, server->address.host));
     set_served(item, &served);

@@ -152,6 +152,19 @@ void streams_backend_view(const struct streams *streams, uint32_t index, uint32_
     }
 }
 
+// Replaces the rule that took a server out with the cause of its last failure. A failure from
+// before the outage counts only if errors began the outage, because a slow server is taken out too.
+static void name_cause(const struct streams *streams, uint32_t slot, bool is_for_errors,
+                       struct streams_server_view *view)
+{
+    struct recent_view recent = {.failed_ns = 0};
+    streams_read_recent(streams, RECENT_SERVER, slot, &recent);
+    const enum cause cause = (enum cause)recent.last_failure.cause;
+    const uint64_t ago_ms = (clock_monotonic_ns() - recent.failed_ns) / NANOSECONDS_PER_MILLISECOND;
+    if (cause != CAUSE_NONE && (is_for_errors || view->since_ms + ago_ms <= clock_realtime_ms()))
+        view->why = cause == CAUSE_REFUSED ? "connection refused" : cause_help(cause);
+}
+
 void streams_server_view(const struct streams *streams, const struct config_server *server,
                          uint32_t slot, struct streams_server_view *view)
 {
@@ -182,10 +195,17 @@ void streams_server_view(const struct streams *streams, const struct config_serv
         view->state = "ejected";
         view->why = ejection_reason_text((enum ejection_reason)standing.reason);
         view->since_ms = standing.since_ms;
+        if (read_standing(streams, STREAM_SERVER_OPENED, slot, &standing))
+            view->since_ms = MIN(view->since_ms, standing.since_ms);
+        name_cause(streams, slot, true, view);
     } else if (read_standing(streams, STREAM_SERVER_OPENED, slot, &standing)) {
         view->state = breaker_state_of(&standing);
         view->why = breaker_reason_text((enum breaker_reason)standing.reason);
         view->since_ms = standing.since_ms;
+        name_cause(streams, slot,
+                   standing.reason == BREAKER_ERRORS_IN_ROW ||
+                       standing.reason == BREAKER_ERROR_RATE,
+                   view);
     } else if (read_gauge(streams, STREAM_SERVER_WARM, slot) > clock_realtime_ms()) {
         view->state = "slow-start";
     }
