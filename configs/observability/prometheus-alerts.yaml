@@ -73,7 +73,9 @@ groups:
           summary: "{{ $labels.instance }} cannot obtain or apply an ACME certificate."
           description: Run `weirctl acme list`.
       - alert: WeirServerDown
-        expr: weir_server_state{state="down"} > 0 or weir_member_state{state="down"} > 0
+        expr: |
+          (weir_server_state{state="down"} > 0 or weir_member_state{state="down"} > 0)
+          unless ignoring (state, address, role) weir_health_server_other_role
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -98,10 +100,10 @@ groups:
       # A route or a listener is judged from twenty requests in five minutes on.
       - alert: WeirHighErrorRate
         expr: |
-          (sum without (code) (increase(weir_route_requests_total{code="5xx"}[5m]))
+          (sum without (party) (increase(weir_route_errors_total{party!="client"}[5m]))
             / sum without (code) (increase(weir_route_requests_total[5m])) > 0.05
             and sum without (code) (increase(weir_route_requests_total[5m])) > 19.5)
-          or (sum without (code) (increase(weir_listener_requests_total{code="5xx"}[5m]))
+          or (sum without (party) (increase(weir_listener_errors_total{party!="client"}[5m]))
             / sum without (code) (increase(weir_listener_requests_total[5m])) > 0.05
             and sum without (code) (increase(weir_listener_requests_total[5m])) > 19.5)
         for: 5m
@@ -135,7 +137,9 @@ groups:
           summary: "Server {{ $labels.backend }}/{{ $labels.server }} fails over 5 % of attempts."
           description: Run `weirctl show failures` for the party and the cause.
       - alert: WeirBackendDown
-        expr: weir_backend_state{state="down"} > 0
+        expr: |
+          weir_backend_state{state="down"} > 0
+          unless on (job, instance, backend) weir_health_server_other_role{role="voter"}
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -163,7 +167,9 @@ groups:
           summary: "Listener {{ $labels.listener }} refuses client certificates."
           description: Run `weirctl show failures` for the party and the cause.
       - alert: WeirBackendPanic
-        expr: weir_backend_panicking_workers > 0
+        expr: |
+          weir_backend_panicking_workers > 0
+          unless on (job, instance, backend) weir_health_server_other_role{role="voter"}
         for: 2m
         labels: {severity: critical}
         annotations:

@@ -82,6 +82,7 @@ void probe_end(struct probe *probe, const char *why, uint64_t now_ns)
     if (why) // which may be the place's own
         snprintf(words, sizeof(words), "%s", why);
     probes->result = probe->result;
+    probes->had_reply = probe->has_replied;
     clear(probe);
     probes->done(probes->context, probe->key, why ? words : NULL, probe->is_shortage,
                  now_ns - probe->began_ns);
@@ -174,7 +175,7 @@ enum error probes_begin(struct probes *probes, const struct probe_request *reque
     probe->key = request->key;
     probe->address = request->at.address;
     probe->via = request->via;
-    probe->is_shortage = false;
+    probe->is_shortage = probe->has_replied = false;
     probe->socket_error = 0;
     probe->began_ns = now_ns;
     probe->may_extend = request->how->timeout_ns == 0;
@@ -195,6 +196,11 @@ enum error probes_begin(struct probes *probes, const struct probe_request *reque
 const void *probes_result(const struct probes *probes)
 {
     return probes->result;
+}
+
+bool probes_had_reply(const struct probes *probes)
+{
+    return probes->had_reply;
 }
 
 int probes_fd(const struct probes *probes)

@@ -84,6 +84,8 @@ enum error probes_begin(struct probes *probes, const struct probe_request *reque
 
 // During `done`: returns what the check has found, for targets_judge(), or NULL.
 const void *probes_result(const struct probes *probes);
+// During `done`: returns true if the server has sent an HTTP status, or data for `expect`.
+bool probes_had_reply(const struct probes *probes);
 
 // Readable when probes_turn() has work.
 int probes_fd(const struct probes *probes);

@@ -375,6 +375,7 @@ static void end(CURL *curl, CURLcode code, uint64_t now_ns)
     bool stopped = code == CURLE_WRITE_ERROR; // by take_body()
     int number = find_errno(probe, code);
     probe->is_shortage = probe_is_shortage(probe, number);
+    probe->has_replied = status != 0;
     if (is_untrusted(code) && !probe->is_shortage && retry_with_ca_directory(probe, now_ns))
         return;
     if (code == CURLE_OPERATION_TIMEDOUT && !probe->is_shortage)

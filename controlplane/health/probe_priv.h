@@ -54,6 +54,7 @@ struct probe {
     struct probe_via via;
     struct ip_address address;  // of the server, unless it has a path
     bool is_shortage;           // the check has failed because this machine lacks something
+    bool has_replied;           // see probes_had_reply()
     uint32_t group;             // index of its libcurl multi handle
     bool may_use_ca_directory;  // if the system's CA bundle does not verify the server
     char *ca_failure;           // owned; why the bundle did not
@@ -100,6 +101,7 @@ struct probes {
     uint32_t in_lane[PROBE_LANES]; // of `under_way`
     struct descriptor_account descriptors;
     const void *result; // borrowed, during `done`
+    bool had_reply;     // during `done`
     struct probe all[PROBES_MAX];
 };
 

@@ -128,6 +128,7 @@ static const char *receive_reply(struct probe *probe)
             return "connection closed without the expected reply";
         if (udp)
             answer->tail_size = 0; // a match must not span datagrams
+        probe->has_replied = true;
         bool wants_more = probe_answer_take(answer, data, (size_t)size);
         if (answer->has_body || answer->wanted_size == 0)
             return passed;

@@ -460,6 +460,18 @@ void targets_judge(struct targets *targets, uint64_t key, const void *result, co
     targets_check_at(targets, target, now_ns + pause_ns(targets, target, &target->own));
 }
 
+void targets_note_reply(struct targets *targets, uint64_t key, bool has_replied)
+{
+    struct target *target = targets_find(targets->all, targets->count, key);
+    if (target)
+        target->has_replied = has_replied;
+}
+
+const struct config *targets_config(const struct targets *targets)
+{
+    return targets->config;
+}
+
 void *targets_state_of(struct targets *targets, enum config_health_check check)
 {
     return targets->states[check];
@@ -506,6 +518,7 @@ static void keep(struct target *target, const struct target *before)
     memcpy(target->states, before->states, sizeof(target->states));
     target->own = before->own;
     target->is_busy = before->is_busy;
+    target->has_replied = before->has_replied;
     target->findings = before->findings;
     target->under_way = before->under_way;
     target->due_ns = before->due_ns;

@@ -35,6 +35,7 @@ struct target {
     uint64_t since_ns;                  // monotonic; of the verdict
     char reason[VIP_ROUND_REASON_SIZE]; // of the last failed check; empty: none failed
     bool is_busy;      // it is down, but alive and not replaced, so it keeps its connections
+    bool has_replied;  // the last check got a response, which may have been the wrong one
     uint32_t checkers; // nodes that check at the full rate: bits for targets_member()
 
     // The rest is targets.c's.
@@ -132,3 +133,8 @@ bool targets_all_known(const struct targets *targets);
 const uint32_t *targets_counts(const struct targets *targets); // by verdict
 // The name of a member by its bit.
 const char *targets_member(const struct targets *targets, uint32_t bit);
+
+// Records whether the server has responded to a check that is about to be judged.
+void targets_note_reply(struct targets *targets, uint64_t key, bool has_replied);
+// Returns the configuration of targets_all(), or NULL.
+const struct config *targets_config(const struct targets *targets);

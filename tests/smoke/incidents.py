@@ -32,13 +32,15 @@ METRICS = set(re.findall(r"weir_\w+", " ".join(rule["expr"] for rule in ALERTS.v
 
 
 class Origin(http_server.Handler):
-    """Only the server at BAD does what the path says."""
+    """Only the server at BAD does what the path says. `statuses` has the replies to checks."""
 
     def do_GET(self):
         self.rfile.read(int(self.headers.get("Content-Length", 0)))
         words = self.path.split("/")[1:] if self.server.port == BAD else [""]
         self.close_connection = words[0] in ("crash", "garbage", "cut", "stall", "hang", "socket")
-        if words[0] == "hang":
+        if self.path in self.server.statuses:
+            self.respond(self.server.statuses[self.path], {}, b"ok")
+        elif words[0] == "hang":
             self.server.hanging.release()
             self.rfile.read(1)
         elif words[0] == "garbage":
@@ -69,7 +71,7 @@ class Scene:
 
     def serve(self, port, certificate=None):
         server = http_server.Server(self.here, (HOST, port), Origin, certificate)
-        server.hanging = threading.Semaphore(0)
+        server.hanging, server.statuses = threading.Semaphore(0), {}
         self.test.addCleanup(server.close)
         return server
 

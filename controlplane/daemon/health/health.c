@@ -75,6 +75,7 @@ static void is_checked(void *context, uint64_t key, const char *why, bool is_sho
     health->checks[why ? HEALTH_FAILED : HEALTH_PASSED]++;
     histogram_add((uint64_t *)&health->durations, took_ns);
     if (!why || !lacks_punt_interfaces(health)) {
+        targets_note_reply(health->targets, key, probes_had_reply(health->probes));
         targets_judge(health->targets, key, probes_result(health->probes), why, health->now_ns);
         return;
     }

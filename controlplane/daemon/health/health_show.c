@@ -5,6 +5,7 @@
 #include "base/bytes/text.h"
 #include "base/os/clock.h"
 #include "controlplane/daemon/health/health_priv.h"
+#include "controlplane/health/other_role.h"
 
 static json_t *checkers_of(const struct health *health, const struct target *target)
 {
@@ -60,6 +61,7 @@ void health_show(const struct health *health, uint64_t now_ns, struct api_answer
 
 enum family {
     SERVER_UP,
+    OTHER_ROLE,
     SERVERS,
     CHECKS,
     DURATIONS,
@@ -72,6 +74,11 @@ static const struct stats_family families[] = {
                            "if it fails them or its host name does not resolve. Absent until the "
                            "first verdict.",
                    .type = STATS_GAUGE},
+    [OTHER_ROLE] = {.name = "weir_health_server_other_role",
+                    .help =
+                        "1 for a server that is down only because of its role: as a `database`, "
+                        "or as a `voter` of elected-by.",
+                    .type = STATS_GAUGE},
     [SERVERS] = {.name = "weir_health_servers",
                  .help = "Health-checked server addresses, by their state on this node.",
                  .type = STATS_GAUGE},
@@ -88,6 +95,17 @@ static const struct stats_family families[] = {
 };
 
 // The labels are those of the data plane's metrics for the same server, so that queries can join.
+static struct metrics_labels labels_of(const struct target *target)
+{
+    struct metrics_labels labels = {.text = ""};
+    char address[HEALTH_ADDRESS_SIZE];
+    health_format_address(target, address);
+    metrics_label(&labels, target->connections ? "backend" : "pool", target->pool);
+    metrics_label(&labels, target->connections ? "server" : "member", target->member);
+    metrics_label(&labels, "address", address);
+    return labels;
+}
+
 static void measure_servers(const struct health *health, struct metrics *metrics)
 {
     uint32_t count;
@@ -96,14 +114,19 @@ static void measure_servers(const struct health *health, struct metrics *metrics
     for (const struct target *target = all; target && target < all + count; target++) {
         if (target->verdict == HEALTH_UNKNOWN && !target->unresolved)
             continue;
-        struct metrics_labels labels = {.text = ""};
-        char address[HEALTH_ADDRESS_SIZE];
-        health_format_address(target, address);
-        metrics_label(&labels, target->connections ? "backend" : "pool", target->pool);
-        metrics_label(&labels, target->connections ? "server" : "member", target->member);
-        metrics_label(&labels, "address", address);
+        const struct metrics_labels labels = labels_of(target);
         metrics_number(metrics, &families[SERVER_UP], labels.text, target->verdict == HEALTH_UP);
     }
+    enum other_role *roles = other_roles_find(health->targets);
+    metrics_begin(metrics, &families[OTHER_ROLE]);
+    for (uint32_t i = 0; roles && i < count; i++) {
+        if (roles[i] == OTHER_ROLE_NONE)
+            continue;
+        struct metrics_labels labels = labels_of(&all[i]);
+        metrics_label(&labels, "role", roles[i] == OTHER_ROLE_VOTER ? "voter" : "database");
+        metrics_number(metrics, &families[OTHER_ROLE], labels.text, 1);
+    }
+    free(roles);
 }
 
 void health_measure(const struct health *health, struct metrics *metrics)

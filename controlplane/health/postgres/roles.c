@@ -238,6 +238,15 @@ static enum health_state assess_lag(const struct postgres_server *server, uint64
     return lags(lag_ns, reason, reason_size);
 }
 
+bool postgres_has_other_role(const struct postgres_server *server, const struct config_health *how)
+{
+    if (!server->next || server->report_ns == 0 || server->failures > 0)
+        return false;
+    if (how->postgres.role == CONFIG_ROLE_PRIMARY)
+        return server->report.role == POSTGRES_REPLICA;
+    return server->report.role == POSTGRES_PRIMARY && !is_replaced(server);
+}
+
 enum health_state postgres_assess(const struct postgres_server *server,
                                   const struct config_health *how, enum health_state current,
                                   char *reason, size_t reason_size)

@@ -86,6 +86,9 @@ void postgres_take_report(struct postgres_server *server, const struct config_he
 void postgres_take_failure(struct postgres_server *server, const struct config_health *how,
                            enum postgres_outcome outcome);
 
+// Returns true for a replica where `how` wants the primary, and for the reverse.
+bool postgres_has_other_role(const struct postgres_server *server, const struct config_health *how);
+
 // Judges the latest report of a server whose state is `current`. Writes `reason` for HEALTH_DOWN,
 // which is empty if the last check has failed. HEALTH_UNKNOWN: more checks are needed, and the
 // state stays.

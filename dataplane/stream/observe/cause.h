@@ -11,6 +11,7 @@ enum party {
     PARTY_SERVER,
     PARTY_HOST,
     PARTY_WEIR, // its limits, its configuration, or an operator's command
+    PARTIES,
 };
 
 enum phase {

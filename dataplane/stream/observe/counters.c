@@ -14,6 +14,8 @@ struct stream_counters stream_counters_of(struct stats *stats, uint32_t worker)
         .listeners = SLOTS(STREAM_LISTENER),
         .listener_requests = SLOTS(STREAM_LISTENER_REQUESTS),
         .route_requests = SLOTS(STREAM_ROUTE_REQUESTS),
+        .listener_errors = SLOTS(STREAM_LISTENER_ERRORS),
+        .route_errors = SLOTS(STREAM_ROUTE_ERRORS),
         .route_slow = SLOTS(STREAM_ROUTE_SLOW),
         .route_first_byte = SLOTS(STREAM_ROUTE_FIRST_BYTE),
         .route_whole = SLOTS(STREAM_ROUTE_WHOLE),

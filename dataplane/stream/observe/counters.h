@@ -69,6 +69,10 @@ enum ledger_kind {
     X(STREAM_LISTENER_REQUESTS, LEDGER_LISTENER, STATUS_CLASSES, false,                            \
       "weir_listener_requests_total", STATS_COUNTER, STATUS_CLASSES *LEDGER_LISTENER_SLOTS,        \
       "Completed requests, by response status class.")                                             \
+    X(STREAM_LISTENER_ERRORS, LEDGER_LISTENER, PARTIES, false, "weir_listener_errors_total",       \
+      STATS_COUNTER, PARTIES *LEDGER_LISTENER_SLOTS, "Responses with a 5xx status, by party.")     \
+    X(STREAM_ROUTE_ERRORS, LEDGER_ROUTE, PARTIES, false, "weir_route_errors_total", STATS_COUNTER, \
+      PARTIES *LEDGER_ROUTE_SLOTS, "Responses of a route with a 5xx status, by party.")            \
     X(STREAM_ROUTE_REQUESTS, LEDGER_ROUTE, STATUS_CLASSES, false, "weir_route_requests_total",     \
       STATS_COUNTER, STATUS_CLASSES *LEDGER_ROUTE_SLOTS,                                           \
       "Completed requests of a route, by response status class.")                                  \
@@ -275,6 +279,7 @@ struct stream_counters {
     struct listener_counts *listeners;
     uint64_t (*listener_requests)[STATUS_CLASSES];
     uint64_t (*route_requests)[STATUS_CLASSES];
+    uint64_t (*listener_errors)[PARTIES], (*route_errors)[PARTIES];
     uint64_t *route_slow;
     struct histogram *route_first_byte, *route_whole;
     struct backend_counts *backends;

@@ -63,6 +63,10 @@ static const char *part_label(const struct ledger *ledger, uint32_t kind, uint32
         [OUTCOME_REFUSED] = ",outcome=\"refused\"",     [OUTCOME_RESET] = ",outcome=\"reset\"",
         [OUTCOME_ABANDONED] = ",outcome=\"abandoned\"",
     };
+    static const char *const parties[PARTIES] = {
+        ",party=\"client\"", ",party=\"network\"", ",party=\"server\"",
+        ",party=\"host\"",   ",party=\"weir\"",
+    };
     static const char *const mirrored[MIRROR_RESULTS] = {
         ",result=\"completed\"", ",result=\"failed\"",     ",result=\"overloaded\"",
         ",result=\"too-large\"", ",result=\"incomplete\"",
@@ -83,7 +87,10 @@ static const char *part_label(const struct ledger *ledger, uint32_t kind, uint32
         return cached[part];
     if (kind == LEDGER_BACKEND)
         return mirrored[part];
-    return kind == LEDGER_SERVER ? outcomes[part] : classes[part];
+    if (kind == LEDGER_SERVER)
+        return outcomes[part];
+    _Static_assert(PARTIES != STATUS_CLASSES, "the number of parts tells the families apart");
+    return parts == PARTIES ? parties[part] : classes[part];
 }
 
 // Names all instances of a slot; `name` NULL: hides them, and sets them back to zero.

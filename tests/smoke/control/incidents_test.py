@@ -121,6 +121,25 @@ def flood_a_paused_worker(scene, driver):
     wait_until(lambda: 9000 <= counted() - before <= 10100, 30, "each packet to be counted once")
 
 
+def start_patroni(scene):
+    """Returns the primary and the replica. A third backend stands for Redis's Sentinels."""
+    def checks(path, **more):
+        return {"health": {"check": "http", "path": path, "interval": "200ms", "timeout": "5s"},
+                **more}
+    nodes = scene.serve(NOBODY), scene.serve(NOBODY + 1)
+    nodes[0].statuses = {"/replica": 503, "/vote": 404}
+    nodes[1].statuses = {"/primary": 503, "/vote": 404}
+    primary = backend("primary", NOBODY, NOBODY + 1, **checks("/primary", balancer="failover"))
+    primary["require-health"] = "on"
+    primary["servers"][1]["elected-by"] = "votes"
+    scene.start(backends=[backend("large", GOOD), backend("app", BAD), primary,
+                          backend("replicas", NOBODY, NOBODY + 1, **checks("/replica")),
+                          backend("votes", NOBODY, NOBODY + 1, **checks("/vote"))])
+    scene.wait_for_metric('weir_server_state.*"down"', 4)
+    scene.wait_for_metric("weir_health_server_other_role", 4)
+    return nodes
+
+
 class Incidents(harness.LabTest):
     test_an_application_fails = fails(
         "/status/500", {}, "WeirHighErrorRate", "server", "response", "error-status", "status 500")
@@ -227,6 +246,19 @@ class Incidents(harness.LabTest):
     @incident("WeirServerDown", r"\bs2 .*down .*refused")
     def test_a_server_fails_its_checks(scene):
         scene.start(backend("app", GOOD, NOBODY, health={"check": "tcp", "interval": "100ms"}))
+
+    @incident("WeirServerDown", r"replicas +s2 .*down .*status 503")
+    def test_a_replica_has_neither_role(scene):
+        start_patroni(scene)[1].statuses["/replica"] = 503
+
+    @incident("WeirServerDown", r"primary +s2 .*down .*refused")
+    def test_a_replica_is_gone(scene):
+        start_patroni(scene)[1].close()
+        scene.wait_for_metric('weir_health_server_other_role.*"s2"', 0)
+
+    @incident("WeirBackendDown", r"\nprimary .*down")
+    def test_no_server_is_the_primary(scene):
+        start_patroni(scene)[0].statuses["/primary"] = 503
 
     @incident("WeirBackendDown", r"\napp .*down .*does not resolve")
     def test_a_name_has_no_address(scene):
@@ -387,6 +419,19 @@ class Oddities(harness.LabTest):
                 client.sendall(probe)
         wait_until(lambda: "plain HTTP on a TLS port" in scene.ctl("show", "failures"), 30,
                    "a probe")
+
+    @oddity
+    def test_scanners_for_open_proxies(scene):
+        scene.start(route=PATIENT)
+        for _ in range(5):
+            with scene.connect() as client:
+                client.sendall(b"CONNECT mail.example:25 HTTP/1.1\r\nHost: mail.example:25\r\n\r\n")
+                scene.test.assertIn(b" 501 ", client.recv(999))
+        scene.wait_for_metric('weir_listener_errors_total.*"client"', 5)
+
+    @oddity
+    def test_servers_in_their_other_role(scene):
+        start_patroni(scene)
 
     @oddity
     def test_missing_pages_and_a_rare_error(scene):
