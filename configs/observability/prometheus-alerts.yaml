@@ -166,6 +166,22 @@ groups:
         annotations:
           summary: "Listener {{ $labels.listener }} refuses client certificates."
           description: Run `weirctl show failures` for the party and the cause.
+      # Scans and floods fail too, so the rule requires that hardly anybody is served, or far fewer
+      # than an hour before.
+      - alert: WeirListenerFailing
+        expr: |
+          (increase(weir_listener_unserved_total[5m]) > 120
+            and increase(weir_listener_served_total[5m]) < 19.5)
+          or (increase(weir_listener_unserved_total[5m]) > 19.5
+            and increase(weir_listener_unserved_total[5m])
+              > increase(weir_listener_served_total[5m])
+            and increase(weir_listener_served_total[5m] offset 1h)
+              > 19.5 + 4 * increase(weir_listener_served_total[5m]))
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Most clients of listener {{ $labels.listener }} fail before a request."
+          description: Run `weirctl show failures` for the party and the cause.
       - alert: WeirBackendPanic
         expr: |
           weir_backend_panicking_workers > 0
@@ -239,6 +255,19 @@ groups:
         annotations:
           summary: "Pool {{ $labels.pool }} has too few healthy servers."
           description: Unhealthy servers get flows too. Run `weirctl show pools`.
+      - alert: WeirVipFailing
+        expr: |
+          increase(weir_vip_undeliverable_packets_total[5m])
+            + increase(weir_vip_nat_syns_total[5m]) - increase(weir_vip_nat_replies_total[5m])
+          > 19.5 + (increase(weir_vip_undeliverable_packets_total[5m])
+            + increase(weir_vip_flows_created_total[5m])) / 10
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "VIP {{ $labels.vip }} fails over 10 % of its new clients."
+          description: >-
+            Run `weirctl show drops`. Without drops, NAT servers do not reply, or their replies
+            bypass Weir: `weirctl show pools` has each server's traffic.
       - alert: WeirLinkDown
         expr: weir_port_link_up == 0
         for: 1m

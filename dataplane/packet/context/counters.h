@@ -134,6 +134,14 @@
     X(COUNTER_VIP_FLOWS_EARNED, vip_flows_earned, "weir_vip_flows_earned_total", STATS_COUNTER,    \
       TABLES_SERVICE_SLOTS,                                                                        \
       "Flows of a VIP that were confirmed, for example by a completed handshake.")                 \
+    X(COUNTER_VIP_NAT_SYNS, vip_nat_syns, "weir_vip_nat_syns_total", STATS_COUNTER,                \
+      TABLES_SERVICE_SLOTS,                                                                        \
+      "New TCP connections of a VIP that were sent to a server (NAT modes only).")                 \
+    X(COUNTER_VIP_NAT_REPLIES, vip_nat_replies, "weir_vip_nat_replies_total", STATS_COUNTER,       \
+      TABLES_SERVICE_SLOTS, "Connections of weir_vip_nat_syns_total whose server has replied.")    \
+    T(COUNTER_VIP_UNDELIVERABLE, false, "weir_vip_undeliverable_packets_total", STATS_COUNTER,     \
+      TABLES_SERVICE_SLOTS,                                                                        \
+      "Client packets to a VIP dropped for lack of a server, a flow entry, a port or a path.")     \
     X(COUNTER_VIP_STATELESS, vip_stateless, "weir_vip_stateless_workers", STATS_GAUGE,             \
       TABLES_SERVICE_SLOTS,                                                                        \
       "Workers that serve a VIP statelessly, hashing new flows without tracking them.")            \

@@ -59,6 +59,25 @@ static void sample_member(void *context, const struct plane_member_view *view)
     stats_set_label(plane->stats, COUNTER_MEMBER_STATE, view->slot, label);
 }
 
+// The first four reasons refuse a new flow. With NAT, the others also hit replies to spoofed
+// sources, and a SYN without a path counts as one without a reply.
+static void sample_vip(struct plane *plane, uint32_t slot)
+{
+    static const enum drop_reason reasons[] = {
+        DROP_NO_MEMBER, DROP_FLOW_TABLE_FULL,  DROP_FLOW_CONFLICT, DROP_LOCAL_PORTS_FULL,
+        DROP_NO_ROUTE,  DROP_NEIGHBOUR_FAILED, DROP_HEADROOM};
+    const struct tables_service *service = &plane->tables->services[slot];
+    if (!service->used || !service->pool)
+        return;
+    const size_t count = config_forward_two_way(service->pool->forward) ? 4 : RTE_DIM(reasons);
+    uint64_t sum = 0;
+    for (uint32_t w = 0; w < plane->worker_count; w++) {
+        for (size_t i = 0; i < count; i++)
+            sum += drops_of_service(&plane->workers[w]->stage.drops, slot, reasons[i]);
+    }
+    stats_set(gauge(plane, COUNTER_VIP_UNDELIVERABLE, slot), sum);
+}
+
 void plane_update_gauges(struct plane *plane, uint64_t now_ns)
 {
     for (uint32_t i = 0; i < plane->shared.port_count; i++) {
@@ -69,6 +88,8 @@ void plane_update_gauges(struct plane *plane, uint64_t now_ns)
         stats_set(gauge(plane, COUNTER_PORT_RX_MISSED, i), counters.rx_missed);
         stats_set(gauge(plane, COUNTER_PORT_RX_ERRORS, i), counters.rx_errors);
     }
+    for (uint32_t slot = 1; slot < plane->tables->service_limit; slot++)
+        sample_vip(plane, slot);
     plane_walk_members(plane, sample_member,
                        &(struct sampling){plane, now_ns / NANOSECONDS_PER_SECOND});
 }

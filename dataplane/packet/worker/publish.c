@@ -141,7 +141,8 @@ static void label_services(struct plane *plane, const struct tables *old, const 
         COUNTER_VIP_COOKIES_SENT,     COUNTER_VIP_COOKIES_ACCEPTED,
         COUNTER_VIP_COOKIES_REJECTED, COUNTER_VIP_SYN_RETRANSMITS,
         COUNTER_VIP_SYN_RESETS,       COUNTER_VIP_UNDER_ATTACK,
-        COUNTER_VIP_FINISHED};
+        COUNTER_VIP_FINISHED,         COUNTER_VIP_NAT_SYNS,
+        COUNTER_VIP_NAT_REPLIES,      COUNTER_VIP_UNDELIVERABLE};
     uint32_t old_limit = old ? old->service_limit : 0;
     for (uint32_t slot = 1; slot < RTE_MAX(old_limit, now->service_limit); slot++) {
         bool was_used = slot < old_limit && old->services[slot].used;

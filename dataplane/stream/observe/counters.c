@@ -12,6 +12,7 @@ struct stream_counters stream_counters_of(struct stats *stats, uint32_t worker)
 #define SLOTS(family) ((void *)stats_slots(stats, family, worker))
     return (struct stream_counters){
         .listeners = SLOTS(STREAM_LISTENER),
+        .listener_outcomes = SLOTS(STREAM_LISTENER_SERVED),
         .listener_requests = SLOTS(STREAM_LISTENER_REQUESTS),
         .route_requests = SLOTS(STREAM_ROUTE_REQUESTS),
         .listener_errors = SLOTS(STREAM_LISTENER_ERRORS),

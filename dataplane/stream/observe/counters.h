@@ -69,6 +69,12 @@ enum ledger_kind {
     X(STREAM_LISTENER_REQUESTS, LEDGER_LISTENER, STATUS_CLASSES, false,                            \
       "weir_listener_requests_total", STATS_COUNTER, STATUS_CLASSES *LEDGER_LISTENER_SLOTS,        \
       "Completed requests, by response status class.")                                             \
+    X(STREAM_LISTENER_SERVED, LEDGER_LISTENER, 1, false, "weir_listener_served_total",             \
+      STATS_COUNTER, LEDGER_LISTENER_SLOTS,                                                        \
+      "Well-formed requests, and connections without HTTP that were routed.")                      \
+    X(STREAM_LISTENER_UNSERVED, LEDGER_LISTENER, 1, true, "weir_listener_unserved_total",          \
+      STATS_COUNTER, LEDGER_LISTENER_SLOTS,                                                        \
+      "Clients that sent something, but never got to a request or a route.")                       \
     X(STREAM_LISTENER_ERRORS, LEDGER_LISTENER, PARTIES, false, "weir_listener_errors_total",       \
       STATS_COUNTER, PARTIES *LEDGER_LISTENER_SLOTS, "Responses with a 5xx status, by party.")     \
     X(STREAM_ROUTE_ERRORS, LEDGER_ROUTE, PARTIES, false, "weir_route_errors_total", STATS_COUNTER, \
@@ -244,6 +250,10 @@ struct listener_counts {
     uint64_t refused_certificates;
 };
 
+struct listener_outcomes {
+    uint64_t served, unserved;
+};
+
 struct backend_counts {
     uint64_t requests, retries, fallbacks, unserved, waiting, moved, openings;
     uint64_t opened; // struct standing, packed; 0: it is not
@@ -277,6 +287,7 @@ struct recent;
 // What one worker writes. By slot, but for those that say otherwise.
 struct stream_counters {
     struct listener_counts *listeners;
+    struct listener_outcomes *listener_outcomes;
     uint64_t (*listener_requests)[STATUS_CLASSES];
     uint64_t (*route_requests)[STATUS_CLASSES];
     uint64_t (*listener_errors)[PARTIES], (*route_errors)[PARTIES];
@@ -307,6 +318,13 @@ extern const struct stats_family stream_counter_families[STREAM_COUNTERS];
 
 // `log`, `recent` and `sets` stay NULL.
 struct stream_counters stream_counters_of(struct stats *stats, uint32_t worker);
+
+static inline void count_listener_outcome(const struct stream_counters *counters, uint32_t slot,
+                                          bool is_served)
+{
+    struct listener_outcomes *outcomes = &counters->listener_outcomes[slot];
+    stats_add(is_served ? &outcomes->served : &outcomes->unserved, 1);
+}
 
 // Why a server or a backend gets nothing, and since when, as one number that cannot be read half.
 struct standing {

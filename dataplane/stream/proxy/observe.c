@@ -2,6 +2,21 @@
 #include "dataplane/stream/observe/recent.h"
 #include "dataplane/stream/proxy/protocol.h"
 
+// Requests count themselves. A client that a rule denies has not been failed.
+static void count_outcome(const struct proxy_listener *listener,
+                          const struct connection_record *record)
+{
+    const struct stream_counters *counters = listener->generation->counters;
+    const uint32_t slot = (uint32_t)(listener->counts - counters->listeners);
+    const bool is_routed = record->attempt != NULL;
+    if (record->upgraded || record->refusal == REFUSAL_DENIED)
+        return;
+    if (is_routed || record->refusal == REFUSAL_TLS || record->received_bytes > 0)
+        count_listener_outcome(counters, slot,
+                               is_routed &&
+                                   (record->refusal != REFUSAL_TLS || record->received_bytes > 0));
+}
+
 static void count(const struct proxy_listener *listener, const struct connection_record *record,
                   const struct attempt *attempt, uint64_t now_ns)
 {
@@ -10,6 +25,7 @@ static void count(const struct proxy_listener *listener, const struct connection
     if (sampled > 0)
         recent_add_request(counters->recent, &record->client, span_of("", 0), span_of("", 0),
                            sampled, now_ns);
+    count_outcome(listener, record);
     dispatch_count_refusal(counters, record->backend, record->refusal);
     stats_add(&listener->counts->refused_certificates, record->failure.refused_certificate);
     if (record->refusal == REFUSAL_NONE || attempt_explains(attempt, record->refusal))

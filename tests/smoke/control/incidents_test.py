@@ -7,6 +7,7 @@ import pathlib
 import re
 import signal
 import socket
+import ssl
 import time
 
 import broker
@@ -100,6 +101,14 @@ def start_packet_plane(scene, driver):
     network.serve(config, "web", 80)
     scene.watch(scene.test.plane(network, config, driver))
     return network
+
+
+def connect_to_vip(scene, network):
+    with network.client.entered():
+        for _ in range(10):
+            client = scene.test.enterContext(socket.socket())
+            client.setblocking(False)
+            client.connect_ex((network.vip[4], 80))
 
 
 def flood_a_paused_worker(scene, driver):
@@ -239,6 +248,18 @@ class Incidents(harness.LabTest):
         scene.visit_with(expired(scene, "partner"))
         scene.plane.process.wait_for_words('why="certificate has expired"')
 
+    @incident("WeirListenerFailing", failure("client", "request", "proxy-header"))
+    def test_a_balancer_in_front_sends_no_proxy_header(scene):
+        scene.start(listener={"accept-proxy-protocol": [HOST]})
+        scene.get("/", 15)
+
+    @incident("WeirListenerFailing", failure("client", "handshake", "tls", "unknown ca"))
+    def test_clients_do_not_trust_the_certificate(scene):
+        start_with_tls(scene)
+        for _ in range(15):
+            with scene.connect() as client, scene.test.assertRaises(ssl.SSLError):
+                ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).wrap_socket(client, server_hostname="site")
+
     @incident("WeirCertificateExpires", r"\nsite .*expired")
     def test_the_own_certificate_has_expired(scene):
         start_with_tls(scene, expired(scene, "site"))
@@ -371,6 +392,23 @@ class Incidents(harness.LabTest):
         scene.wait_for_metric(r'weir_member_state.*"active"', 2)
         network.plane.ip("link", "set", wire, "down")
 
+    @incident("WeirVipFailing", "no-member")
+    def test_a_vip_has_no_server(scene):
+        network = start_packet_plane(scene, best_driver())
+        for pool in scene.plane.ask("show", "pools")["pools"]:
+            scene.plane.ctl("drain", pool["name"], "s1", "--local", "--force")
+        connect_to_vip(scene, network)
+
+    @incident("WeirVipFailing", "")
+    def test_a_nat_server_never_replies(scene):
+        network = start_packet_plane(scene, best_driver())
+        connect_to_vip(scene, network)  # nothing listens, and a RST is a reply
+        scene.wait_for_metric("weir_vip_nat_replies_total", 10)
+        scene.test.assertNotIn("WeirVipFailing", scene.alerts())
+        network.members["s1"].run("nft", "add table inet t; add chain inet t c { type filter hook "
+                                  "input priority 0; }; add rule inet t c tcp dport 80 drop")
+        connect_to_vip(scene, network)
+
     @incident("WeirPacketsMissed", r"\nfront .* [1-9]\d{3} ")
     def test_a_packet_worker_falls_behind(scene):
         flood_a_paused_worker(scene, best_driver())
@@ -428,6 +466,16 @@ class Oddities(harness.LabTest):
                 client.sendall(b"CONNECT mail.example:25 HTTP/1.1\r\nHost: mail.example:25\r\n\r\n")
                 scene.test.assertIn(b" 501 ", client.recv(999))
         scene.wait_for_metric('weir_listener_errors_total.*"client"', 5)
+
+    @oddity
+    def test_a_flood_of_garbage_beside_a_few_visitors(scene):
+        scene.start(route=PATIENT)
+        scene.get("/")
+        for probe in 50 * [b"\x16\x03\x01\0\4junk\r\n\r\n", b"GET /", b""]:
+            with scene.connect() as client:
+                client.sendall(probe)
+        scene.wait_for_metric("weir_listener_unserved_total", 100)
+        scene.wait_for_metric("weir_listener_served_total", 5)
 
     @oddity
     def test_servers_in_their_other_role(scene):

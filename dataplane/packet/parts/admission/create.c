@@ -280,10 +280,13 @@ static inline void tally_new_flows(struct tally *tallies, const uint32_t *slots,
 }
 
 // The stage's flows_ended() counts the ends of these flows.
-static void count_flows(struct stage *stage, const struct admissions *batch, uint32_t set)
+static void count_flows(struct stage *stage, const struct admissions *batch, uint32_t set,
+                        uint32_t two_way)
 {
     struct tally *vips = stage->counters.vips, *members = stage->counters.members;
     const struct flow_burst *keys = batch->keys;
+    for (uint32_t left = set & two_way & batch->syns; left;)
+        stats_add(&stage->counters.vip_nat_syns[keys->endpoints[bitset_pop(&left)]], 1);
     const bool sums = bitset_count(set) > STAGE_BURST / 2;
     if (sums) {
         uint32_t slots[STAGE_BURST];
@@ -354,7 +357,7 @@ void admit_create(struct stage *stage, struct admissions *batch)
         if (groups[g].state == FLOW_TCP_PICKED_UP && unlikely(stage->tables->has_adopting_services))
             adopt_flows(stage, batch, group & ~(two_way | batch->untracked));
     }
-    count_flows(stage, batch, set & batch->accepted & ~batch->untracked);
+    count_flows(stage, batch, set & batch->accepted & ~batch->untracked, two_way);
 }
 
 bool admit_restore(struct stage *stage, const struct flow_pair *record, uint64_t hash)

@@ -308,6 +308,7 @@ static bool intercept_reply(struct stage *stage, struct packet *packet, struct f
     if (answers_syn && (reply.flags & WIRE_TCP_RST)) {
         const struct flow_key client = flow_pair_client_key(pair);
         stats_add(&stage->counters.member_refusals[pair->member], 1);
+        stats_add(&stage->counters.vip_nat_replies[pair->service], 1);
         reset_client(stage, packet, &client, connection->cookie);
         flow_remove(stage->flows, flow);
     } else if (answers_syn && syn && (!connection->spliced || same_isn)) {

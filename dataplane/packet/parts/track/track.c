@@ -136,6 +136,8 @@ static enum flow_state next_tcp_state(const struct stage *stage, const struct fl
     if (pair && direction == FLOW_REPLY && before == FLOW_TCP_OPENING &&
         (says->flags & WIRE_TCP_RST))
         stats_add(&stage->counters.member_refusals[pair->member], 1);
+    if (pair && direction == FLOW_REPLY && before == FLOW_TCP_OPENING && after != before)
+        stats_add(&stage->counters.vip_nat_replies[pair->service], 1);
     // From then on it is not asked, whatever comes between.
     if (pair && flow_is_earned(after) && introduction_reached(pair) == INTRODUCTION_NONE)
         pair->stream_begins = 0;

@@ -65,6 +65,8 @@ static inline __attribute__((always_inline)) bool track_common(const struct fast
         handshakes_end(&stage->handshakes, burst->keys.hashes[i], flow->member, stage->now_ticks);
     } else if (next == FLOW_TCP_CLOSING) {
         finished_count_change(stage, service, flow, two_way, false);
+    } else if (two_way && next == FLOW_TCP_ANSWERED) {
+        stats_add(&stage->counters.vip_nat_replies[service], 1);
     }
     return true;
 }
