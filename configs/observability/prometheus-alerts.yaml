@@ -81,6 +81,19 @@ groups:
         annotations:
           summary: "Server {{ $labels.server }}{{ $labels.member }} is down."
           description: Run `weirctl show health`.
+      # A deployment changes a server's state three or four times. The shorter window ends the alert
+      # soon after the server has settled, and ignores a single burst.
+      - alert: WeirServerFlapping
+        expr: |
+          (increase(weir_server_state_changes_total[30m]) > 9.5
+            and increase(weir_server_state_changes_total[10m]) > 0)
+          or (increase(weir_member_state_changes_total[30m]) > 9.5
+            and increase(weir_member_state_changes_total[10m]) > 0)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Server {{ $labels.server }}{{ $labels.member }} fails and recovers repeatedly."
+          description: Run `weirctl show health`, and `weirctl show failures`.
       - alert: WeirNameUnresolved
         expr: weir_unresolved_names > 0
         for: 5m
@@ -135,6 +148,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Server {{ $labels.backend }}/{{ $labels.server }} fails over 5 % of attempts."
+          description: Run `weirctl show failures` for the party and the cause.
+      - alert: WeirServerRefusesLogins
+        expr: |
+          increase(weir_server_refused_logins_total[5m]) > 19.5
+          and increase(weir_server_accepted_logins_total[5m]) == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Server {{ $labels.backend }}/{{ $labels.server }} refuses all logins."
           description: Run `weirctl show failures` for the party and the cause.
       - alert: WeirBackendDown
         expr: |
@@ -230,6 +252,15 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses requests for lack of memory."
           description: Raise stream.memory. A warning in the log names the source of the load.
+      - alert: WeirKeysUnavailable
+        expr: weir_authentication_keys_failing > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot fetch the keys of {{ $labels.authentication }}."
+          description: >-
+            Tokens with a new key are refused: run `weirctl show failures`. The data plane's log
+            has the cause.
       - alert: WeirAccessLogLoss
         expr: rate(weir_access_log_lost_total[5m]) > 0
         for: 10m
@@ -320,6 +351,33 @@ groups:
         annotations:
           summary: "No node announces {{ $labels.address }}."
           description: Run `weirctl show bgp`.
+      - alert: WeirVrrpSplitBrain
+        expr: |
+          count by (job, router_id, address) (
+            weir_vrrp_router and on (job, instance) weir_vrrp_active == 1) > 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Several nodes are active for {{ $labels.address }}."
+          description: Run `weirctl show vrrp` on each. A firewall may drop VRRP between them.
+      - alert: WeirVrrpNodeUnfit
+        expr: |
+          weir_vrrp_active + weir_vrrp_standby == 0
+          unless on (job, instance) weir_node_drained == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not active, and cannot take over."
+          description: Run `weirctl show vrrp`.
+      - alert: WeirFlowSyncFailing
+        expr: |
+          weir_flow_sync_missing_flows > 0
+          and on (job, instance) weir_flow_sync_synchronized_peers == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "No peer has the flows of {{ $labels.instance }}, so a failover would end them."
+          description: Run `weirctl show flow-sync`.
   - name: weir-cache-and-limits
     rules:
       - alert: WeirCacheDiskFailed
@@ -366,6 +424,35 @@ groups:
         annotations:
           summary: "The log of {{ $labels.instance }} has corrupt data."
           description: Check the disk. The data plane logs the affected partitions.
+      # In the last six hours, the group has advanced in five periods of five minutes or more, and
+      # in more of them than it has left records waiting. That excludes a nightly job, and ends the
+      # alert after three hours at the latest.
+      - alert: WeirConsumerStopped
+        expr: |
+          delta(weir_log_group_lag_records[10m]) > 0
+          and increase(weir_log_group_committed_records_total[10m]) == 0
+          and count_over_time((increase(weir_log_group_committed_records_total[5m]) > 0)[6h:5m])
+            > clamp_min(count_over_time((weir_log_group_lag_records > 0
+              and increase(weir_log_group_committed_records_total[5m]) == 0)[6h:5m]), 4)
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} has stopped consuming {{ $labels.topic }}."
+          description: Run `weirctl show groups`, and check the consumers.
+      - alert: WeirForwardingFails
+        expr: weir_log_forward_failing > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Forwarder {{ $labels.forwarder }} does not deliver its records."
+          description: Run `weirctl show forwarding`.
+      - alert: WeirDelayedRecordsFail
+        expr: weir_log_delay_failing > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not deliver delayed records."
+          description: Run `weirctl show delays`.
       - alert: WeirForwardedTopicLosesRecords
         expr: weir_log_forward_lossy_topics > 0
         for: 5m

@@ -49,6 +49,9 @@ enum log_cut {
       "Aborted transactions whose records are still stored, counted per partition.")               \
     X(LOG_GROUP_LAG, false, "weir_log_group_lag_records", STATS_GAUGE, LOG_LAG_SERIES,             \
       "Records of a topic after a consumer group's committed offsets.")                            \
+    X(LOG_GROUP_COMMITTED, false, "weir_log_group_committed_records_total", STATS_COUNTER,         \
+      LOG_LAG_SERIES,                                                                              \
+      "Records of a topic by which a consumer group's committed offsets have advanced.")           \
     X(LOG_GROUP_LAG_OMITTED, false, "weir_log_group_lag_omitted_series", STATS_GAUGE, 1,           \
       "Pairs of group and topic without a lag series: over 1024 pairs, or names too long.")        \
     X(LOG_DISK, false, "weir_log_disk_bytes", STATS_GAUGE, 1, "Disk space for records.")           \

@@ -3,6 +3,7 @@
 #include <search.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/bytes/text.h"
 #include "dataplane/log/log_counters.h"
@@ -14,6 +15,7 @@
 struct series {
     char label[STATS_LABEL_SIZE]; // first, as the tree's key; empty if the slot is free
     bool seen;                    // during the current pass
+    uint64_t offsets;             // the sum of the committed ones, at the last pass
 };
 
 struct log_lag {
@@ -23,6 +25,7 @@ struct log_lag {
     uint32_t used;       // slots from this index on were never in use
     uint32_t first_free; // no slot before this index is free
     uint64_t omitted;
+    uint64_t offsets; // the sum of the current topic's partitions so far
     struct series series[LOG_LAG_SERIES];
 };
 
@@ -62,11 +65,24 @@ static struct series *add_series(struct log_lag *lag, const char *label)
     return series;
 }
 
+static void add_partition(void *context, const struct lag_partition *partition)
+{
+    ((struct log_lag *)context)->offsets += (uint64_t)partition->committed_offset;
+}
+
+static void set_label(struct log_lag *lag, uint32_t slot, const char *label)
+{
+    stats_set_label(lag->stats, LOG_GROUP_LAG, slot, label);
+    stats_set_label(lag->stats, LOG_GROUP_COMMITTED, slot, label);
+}
+
 static void publish_topic(void *context, struct span group, struct span topic, uint64_t records)
 {
     struct log_lag *lag = context;
     char label[STATS_LABEL_SIZE];
     struct series *const *known = NULL, *series = NULL;
+    const uint64_t offsets = lag->offsets;
+    lag->offsets = 0;
     if (format_label(group, topic, label)) {
         known = tfind(label, &lag->tree, string_order);
         series = known ? *known : add_series(lag, label);
@@ -78,13 +94,17 @@ static void publish_topic(void *context, struct span group, struct span topic, u
     uint32_t slot = (uint32_t)(series - lag->series);
     series->seen = true;
     stats_set(stats_slot(lag->stats, LOG_GROUP_LAG, 0, slot), records);
+    uint64_t *committed = stats_slot(lag->stats, LOG_GROUP_COMMITTED, 0, slot);
+    stats_set(committed, known ? *committed + (offsets - MIN(offsets, series->offsets)) : 0);
+    series->offsets = offsets;
     if (!known)
-        stats_set_label(lag->stats, LOG_GROUP_LAG, slot, label);
+        set_label(lag, slot, label);
 }
 
 void log_lag_publish(struct log_lag *lag, const struct broker *broker)
 {
-    const struct lag_visitor visitor = {.topic = publish_topic, .context = lag};
+    const struct lag_visitor visitor = {
+        .partition = add_partition, .topic = publish_topic, .context = lag};
     // Clients wait during a visit, so it is repeated less often the longer it takes.
     const struct broker_figures figures = broker_figures(broker);
     if (lag->skipped++ < figures.groups / GROUPS_PER_CALL + figures.offsets / OFFSETS_PER_CALL)
@@ -99,7 +119,7 @@ void log_lag_publish(struct log_lag *lag, const struct broker *broker)
         if (series->label[0] && !series->seen) {
             tdelete(series, &lag->tree, string_order);
             series->label[0] = '\0';
-            stats_set_label(lag->stats, LOG_GROUP_LAG, slot, "");
+            set_label(lag, slot, "");
         }
         series->seen = false;
     }

@@ -23,6 +23,7 @@ enum metric {
     METRIC_STANDBY,
     METRIC_TAKEOVERS,
     METRIC_YIELDS,
+    METRIC_ROUTER,
     METRIC_DRAINED, // last, because `bgp` has it too
     METRICS,
 };
@@ -39,6 +40,10 @@ static const struct stats_family families[METRICS] = {
                        "Times that another active node yielded to this one, after a handover "
                        "or a split brain.",
                        STATS_COUNTER, 1, false},
+    [METRIC_ROUTER] =
+        {"weir_vrrp_router",
+         "1 for the node's virtual router: its ID, and the lowest address that it serves.",
+         STATS_GAUGE, 1, false},
     [METRIC_DRAINED] = {"weir_node_drained", "1 if the node is drained, otherwise 0.", STATS_GAUGE,
                         1, false},
 };
@@ -118,6 +123,24 @@ static void set_metric(struct vrrp *vrrp, enum metric metric, uint64_t value)
         stats_set(stats_slot(vrrp->stats, metric, 0, 0), value);
 }
 
+// A router ID is unique only on its link.
+static void publish_router(struct vrrp *vrrp, const struct config *config)
+{
+    const uint32_t floating = config->vrrp.address_count;
+    const struct ip_address *lowest = NULL;
+    for (uint32_t i = 0; i < (floating ? floating : config->vip_count); i++) {
+        const struct ip_address *address =
+            floating ? &config->vrrp.addresses[i] : &config->vips[i].address;
+        if (!lowest || memcmp(address, lowest, sizeof(*address)) < 0)
+            lowest = address;
+    }
+    char label[STATS_LABEL_SIZE], text[IP_TEXT_SIZE];
+    (void)snprintf(label, sizeof(label), "router_id=\"%u\",address=\"%s\"", config->vrrp.router_id,
+                   lowest ? ip_format(lowest, text) : "none");
+    stats_set_label(vrrp->stats, METRIC_ROUTER, 0, label);
+    set_metric(vrrp, METRIC_ROUTER, 1);
+}
+
 enum error vrrp_create(const struct config *config, const char *directory, int inherited_fd,
                        struct vrrp **vrrp, char *why, size_t size)
 {
@@ -139,6 +162,7 @@ enum error vrrp_create(const struct config *config, const char *directory, int i
     }
     for (size_t i = 0; i < created->metric_count; i++)
         stats_set_label(created->stats, i, 0, "plane=\"vrrp\"");
+    publish_router(created, config);
     *vrrp = created;
     return ERROR_NONE;
 }
@@ -181,6 +205,7 @@ void vrrp_update(struct vrrp *vrrp, const struct config *config,
                 priority ? MAX(VRRP_PRIORITY - priority - weights, -VRRP_PRIORITY) : VRRP_LEAVE,
                 vrrp->is_trusted);
     set_metric(vrrp, METRIC_DRAINED, drained);
+    publish_router(vrrp, config);
 }
 
 int vrrp_write_trusted_conf(const char *directory, const struct config *config,

@@ -77,6 +77,7 @@ enum party refusal_party(enum refusal refusal)
     case REFUSAL_BODY_SPENT:
     case REFUSAL_WAF_BUSY:
     case REFUSAL_ROOM_FULL:
+    case REFUSAL_UNKNOWN_KEY:
         return PARTY_WEIR;
     default: // 501 and 505 describe the request
         return refusal_status(refusal) >= 502 && refusal_status(refusal) <= 504 ? PARTY_SERVER

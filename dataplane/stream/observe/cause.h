@@ -43,6 +43,7 @@ enum phase {
       "the client gave up after waiting longer than slow-threshold")                              \
     X(INVALID, "invalid-response", SERVER, ERROR, BAD_ANSWER, "the response is invalid")          \
     X(STATUS, "error-status", SERVER, ERROR, NONE, "the server responded with an error")          \
+    X(LOGIN, "login-refused", SERVER, ERROR, NONE, "the database refused a client's login")       \
     X(DEADLINE, "deadline", CLIENT, ABANDONED, SERVER_LATE,                                       \
       "the client was too slow for a deadline, or its own has passed")                            \
     X(SLOW, "slow", SERVER, SUCCESS, NONE, "the server responded later than slow-threshold")      \

@@ -27,6 +27,7 @@ struct stream_counters stream_counters_of(struct stats *stats, uint32_t worker)
         .servers = SLOTS(STREAM_SERVER),
         .server_idle = SLOTS(STREAM_SERVER_IDLE),
         .server_unasked = SLOTS(STREAM_SERVER_UNASKED),
+        .server_logins = SLOTS(STREAM_SERVER_LOGINS),
         .server_requests = SLOTS(STREAM_SERVER_REQUESTS),
         .server_first_byte = SLOTS(STREAM_SERVER_FIRST_BYTE),
         .server_whole = SLOTS(STREAM_SERVER_WHOLE),

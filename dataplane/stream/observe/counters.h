@@ -142,6 +142,12 @@ enum ledger_kind {
       STATS_COUNTER, LEDGER_SERVER_SLOTS, "Changes of weir_server_state.")                         \
     X(STREAM_SERVER_IDLE, LEDGER_SERVER, 1, false, "weir_server_idle_connections", STATS_GAUGE,    \
       LEDGER_SERVER_SLOTS, "Idle keep-alive connections to a server.")                             \
+    X(STREAM_SERVER_LOGINS, LEDGER_SERVER, 1, false, "weir_server_accepted_logins_total",          \
+      STATS_COUNTER, LEDGER_SERVER_SLOTS,                                                          \
+      "Logins that a PostgreSQL server accepted. Absent until it refuses one.")                    \
+    X(STREAM_SERVER_REFUSED_LOGINS, LEDGER_SERVER, 1, true, "weir_server_refused_logins_total",    \
+      STATS_COUNTER, LEDGER_SERVER_SLOTS,                                                          \
+      "Logins that a PostgreSQL server refused. Absent until the first.")                          \
     X(STREAM_SERVER_UNASKED, LEDGER_SERVER, 1, false, "weir_server_unasked_total", STATS_COUNTER,  \
       LEDGER_SERVER_SLOTS, "Idle connections closed because the server sent unsolicited data.")    \
     X(STREAM_SERVER_REQUESTS, LEDGER_SERVER, OUTCOMES, false, "weir_server_requests_total",        \
@@ -265,6 +271,10 @@ struct server_counts {
     uint64_t warm_ms;         // when its slow start ends, since 1970-01-01 UTC
 };
 
+struct login_counts {
+    uint64_t accepted, refused;
+};
+
 struct transport_counts {
     uint64_t connections, accepted, connected, failed, refused, starved, received_bytes, sent_bytes;
 };
@@ -299,6 +309,7 @@ struct stream_counters {
     uint64_t (*backend_grpc_calls)[GRPC_STATUSES];
     struct server_counts *servers;
     uint64_t *server_idle, *server_unasked;
+    struct login_counts *server_logins;
     uint64_t (*server_requests)[OUTCOMES];
     struct histogram *server_first_byte, *server_whole;
     uint64_t (*cache_requests)[CACHE_RESULTS], (*cache_sent_bytes)[CACHE_RESULTS];

@@ -99,6 +99,8 @@ static void label_slot(struct ledger *ledger, uint32_t kind, uint32_t slot, cons
     char label[STATS_LABEL_SIZE];
     for (size_t family = 0; family < ledger->family_count; family++) {
         uint32_t parts = ledger->objects[family].parts;
+        if (name && (family == STREAM_SERVER_LOGINS || family == STREAM_SERVER_REFUSED_LOGINS))
+            continue; // see ledger_show_logins()
         for (uint32_t part = 0; ledger->objects[family].kind == kind && part < parts; part++) {
             uint32_t instance = slot * parts + part;
             snprintf(label, sizeof(label), "%s%s", name ? name : "",
@@ -257,6 +259,16 @@ const struct stats_reader *ledger_reader(const struct ledger *ledger)
 void ledger_drain(struct ledger *ledger, uint32_t server_slot, bool drained)
 {
     atomic_store_explicit(&ledger->drained[server_slot], drained, memory_order_relaxed);
+}
+
+void ledger_show_logins(struct ledger *ledger, uint32_t slot)
+{
+    char label[STATS_LABEL_SIZE];
+    if (stats_reader_sum(ledger->reader, STREAM_SERVER_REFUSED_LOGINS, slot) == 0 ||
+        !stats_reader_label(ledger->reader, STREAM_SERVER, slot, label))
+        return;
+    stats_set_label(ledger->stats, STREAM_SERVER_LOGINS, slot, label);
+    stats_set_label(ledger->stats, STREAM_SERVER_REFUSED_LOGINS, slot, label);
 }
 
 static void give_back(struct ledger *ledger, const struct placement *placement)

@@ -104,6 +104,9 @@ static inline void placement_release(struct placement *placement)
     atomic_fetch_sub_explicit(&placement->holders, 1, memory_order_release);
 }
 
+// Gives a server its metrics of logins once it has refused one. Most servers have none.
+void ledger_show_logins(struct ledger *ledger, uint32_t slot);
+
 // Whether a server gets new requests. It is remembered for as long as the server has its slot.
 void ledger_drain(struct ledger *ledger, uint32_t server_slot, bool drained);
 

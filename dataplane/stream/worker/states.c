@@ -60,6 +60,7 @@ void streams_publish_backend(struct streams *streams, uint32_t backend, uint32_t
         const uint32_t of_server = streams_slot(streams, LEDGER_SERVER, first_server + i);
         struct streams_server_view server;
         streams_server_view(streams, &config->servers[i], of_server, &server);
+        ledger_show_logins(streams->ledger, of_server);
         if (publish(streams, of_server, config->name, config->servers[i].name, server.state))
             stats_add(gauge(streams, STREAM_SERVER_CHANGES, of_server), 1);
     }

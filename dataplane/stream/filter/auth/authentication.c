@@ -35,6 +35,7 @@ struct request_auth {
     uint8_t highest;                                   // of `results`
     uint8_t charged; // a bit for each entry whose failure limit has counted the request
     bool challenges; // a method with a scheme has refused credentials
+    bool lacks_keys; // of any check
     bool is_reading; // the request takes another route
     bool has_reply;  // the reply of `check` is the response
     struct rate_limit_verdict limit; // of the failure limit that refused it
@@ -151,6 +152,7 @@ static void record(struct request_auth *auth, enum auth_result result)
     const struct auth_check *check = &auth->check;
     count_check(check, result);
     auth->faults[auth->tried] = (uint8_t)check->fault;
+    auth->lacks_keys |= check->lacks_keys;
     auth->results[auth->tried++] = (uint8_t)result;
     // A client whose credentials Weir itself has refused needs that 401, and not a login page.
     auth->has_reply =
@@ -231,6 +233,8 @@ static enum filter_verdict refuse(struct http_stream *stream, const struct reque
     if (auth->has_reply)
         return filter_reply(stream, forbids ? REFUSAL_FORBIDDEN : REFUSAL_UNAUTHENTICATED,
                             auth->check.reply);
+    if (auth->lacks_keys && !forbids)
+        return filter_respond(stream, REFUSAL_UNKNOWN_KEY);
     // RFC 9110 section 15.5.2: a 401 needs a challenge.
     bool has_scheme = false;
     for (uint32_t i = 0; i < auth->tried; i++)
@@ -400,8 +404,9 @@ static void response_headers(struct http_stream *stream, void *state,
         rate_limit_add_headers(&auth->limit, edits);
         return;
     }
-    bool is_refused =
-        stream->refusal == REFUSAL_UNAUTHENTICATED || stream->refusal == REFUSAL_FORBIDDEN;
+    bool is_refused = stream->refusal == REFUSAL_UNAUTHENTICATED ||
+                      stream->refusal == REFUSAL_FORBIDDEN ||
+                      stream->refusal == REFUSAL_UNKNOWN_KEY;
     if (is_refused && auth->highest != AUTH_ACCEPTED &&
         (response->status == 401 || response->status == 403))
         add_challenges(stream, auth, edits);

@@ -216,6 +216,9 @@ static enum auth_result verify(struct auth_check *check)
         return poll_again(check, now_ns);
     }
     check->fault = fault_of(entry, verdict, &login);
+    check->lacks_keys =
+        entry->source && jwks_source_is_failing(entry->source) &&
+        (verdict == JWT_UNKNOWN_KEY || (login.may_need_new_keys && !login.names_key));
     check->reason = jwt_verdict_word(verdict);
     return verdict == JWT_NO_KEYS || verdict == JWT_NO_MEMORY ? AUTH_UNAVAILABLE : AUTH_INVALID;
 }

@@ -44,6 +44,7 @@ struct auth_check {
     const char *reason;               // static: why the result is no success, as in "expired"
     const struct filter_reply *reply; // the response in place of Weir's own 401 or 403
     enum auth_fault fault;
+    bool lacks_keys; // the token's key is unknown, and the issuer's keys cannot be fetched
     uint64_t until_ns;
     struct delay_mark mark; // of `until_ns`, if a server must meet it
 };
@@ -87,6 +88,7 @@ extern const char *const authentication_result_names[AUTHENTICATION_RESULTS];
 enum auth_metric {
     AUTH_METRIC_ENTRIES,
     AUTH_METRIC_METHODS,
+    AUTH_METRIC_KEYS,
 };
 
 extern const struct filter_service auth_service;

@@ -14,6 +14,9 @@ static const struct stats_family families[] = {
     {"weir_authentication_checks_total",
      "Checks of a request by an authentication entry, by method and result.", STATS_COUNTER,
      AUTHENTICATION_RESULTS *CONFIG_AUTH_METHODS, false},
+    {"weir_authentication_keys_failing",
+     "1 while the last fetch of an entry's jwks-url has failed.", STATS_GAUGE,
+     CONFIG_AUTHENTICATIONS_MAX, false},
 };
 
 const char *const authentication_result_names[AUTHENTICATION_RESULTS] = {
@@ -26,10 +29,11 @@ static const char *const result_labels[AUTHENTICATION_RESULTS] = {
 static const char *const methods[CONFIG_AUTH_METHODS] = {
     "basic", "jwt", "api-key", "signed-url", "signed-request", "forward"};
 
-// Each is NULL until a configuration needs it.
+// Each pointer is NULL until a configuration needs it.
 struct auth_process {
     struct jwks_fetcher *jwks;
     struct used_signatures *signatures;
+    struct jwks_source *sources[CONFIG_AUTHENTICATIONS_MAX]; // by entry; a reference, or NULL
 };
 
 static void check(const struct config *config, struct reader *reader)
@@ -68,13 +72,38 @@ static enum error prepare(const struct service_context *context, char *errbuf)
 
 static void commit(const struct service_context *context)
 {
-    jwks_fetcher_commit(((struct auth_process *)context->state)->jwks, context->config);
+    struct auth_process *process = context->state;
+    const struct config *config = context->config;
+    jwks_fetcher_commit(process->jwks, config);
+    for (uint32_t i = 0; process->jwks && i < CONFIG_AUTHENTICATIONS_MAX; i++) {
+        const bool fetches =
+            i < config->authentication_count && config->authentications[i].jwt.jwks_url;
+        char label[STATS_LABEL_SIZE] = "";
+        jwks_source_release(process->sources[i]);
+        process->sources[i] = fetches ? jwks_source_acquire(&config->authentications[i].jwt) : NULL;
+        if (fetches)
+            (void)snprintf(label, sizeof(label), "authentication=\"%s\"",
+                           config->authentications[i].name);
+        service_label(context, AUTH_METRIC_KEYS, i, label);
+    }
+}
+
+// The main thread wakes every second for the states of servers.
+static uint64_t turn(const struct service_context *context, uint64_t now_ns)
+{
+    const struct auth_process *process = context->state;
+    for (uint32_t i = 0; process->jwks && i < context->config->authentication_count; i++)
+        stats_set(service_slot(context, AUTH_METRIC_KEYS, i),
+                  process->sources[i] && jwks_source_is_failing(process->sources[i]));
+    return UINT64_MAX;
 }
 
 static void stop(void *state)
 {
     struct auth_process *process = state;
     jwks_fetcher_destroy(process->jwks);
+    for (uint32_t i = 0; i < CONFIG_AUTHENTICATIONS_MAX; i++)
+        jwks_source_release(process->sources[i]);
     auth_signatures_close(process->signatures);
 }
 
@@ -111,5 +140,6 @@ const struct filter_service auth_service = {
     .start = start,
     .prepare = prepare,
     .commit = commit,
+    .turn = turn,
     .stop = stop,
 };

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "base/os/clock.h"
+#include "dataplane/stream/observe/recent.h"
 
 static void destroy(struct tunnel_session *tunnel, struct buffers *buffers)
 {
@@ -113,6 +115,37 @@ static uint32_t send_first(struct tunnel_session *tunnel, struct connection *ser
     return first.size;
 }
 
+// `bytes` has the start of the ErrorResponse. If its SQLSTATE comes later, the record lacks a
+// detail.
+static void record_refusal(const struct server *server, struct span bytes)
+{
+    static const struct {
+        const char *field, *detail;
+        bool is_clients;
+    } codes[] = {
+        {"C28P01", "wrong password", true},
+        {"C3D000", "no such database", true},
+        {"C28000", "the role or pg_hba.conf does not allow the login", false},
+        {"C53300", "too many connections", false},
+        {"C55000", "the database does not allow connections", false},
+        {"C57P03", "the server is starting or stopping", false},
+    };
+    struct failure failure = {.ending = {.cause = CAUSE_LOGIN, .phase = PHASE_HANDSHAKE},
+                              .backend = server->backend->config->name,
+                              .server = server->config->name};
+    for (size_t i = 0; !failure.ending.detail && i < COUNT_OF(codes); i++) {
+        if (!memmem(bytes.data, bytes.size, codes[i].field, strlen(codes[i].field) + 1))
+            continue;
+        failure.ending.detail = codes[i].detail;
+        failure.ending.cause = codes[i].is_clients ? CAUSE_NONE : CAUSE_LOGIN;
+        failure.refusal = codes[i].is_clients ? REFUSAL_UNAUTHENTICATED : REFUSAL_NONE;
+    }
+    const struct stream_counters *counters = server->backend->counters;
+    stats_add(&counters->server_logins[server->slot].refused, 1);
+    stats_add(&counters->causes[CAUSE_LOGIN], failure.ending.cause == CAUSE_LOGIN);
+    recent_add_failure(counters->recent, &failure, clock_monotonic_ns());
+}
+
 static bool inspect(struct tunnel_session *tunnel, const struct server *server, struct piece *piece)
 {
     struct postgres_session *session = (struct postgres_session *)tunnel;
@@ -121,6 +154,10 @@ static bool inspect(struct tunnel_session *tunnel, const struct server *server, 
     if (!tunnel->client_has_tls && login->header_size == 0)
         piece->size = postgres_remove_channel_binding(piece->buffer->data + piece->at, piece->size);
     postgres_login_read(login, piece_span(piece));
+    if (login->is_refused)
+        record_refusal(server, piece_span(piece));
+    else if (login->is_over)
+        stats_add(&server->backend->counters->server_logins[server->slot].accepted, 1);
     if (login->is_over && login->key_size > 0) {
         memcpy(session->server_id.backend, server->backend->config->name, CONFIG_NAME_SIZE);
         session->server_id.address = server->address;

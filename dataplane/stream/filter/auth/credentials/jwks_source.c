@@ -102,5 +102,10 @@ bool jwks_source_is_fetching(const struct jwks_source *source)
 
 bool jwks_source_is_current(const struct jwks_source *source)
 {
-    return !jwks_source_is_fetching(source) && atomic_load(&source->failures) == 0;
+    return !jwks_source_is_fetching(source) && !jwks_source_is_failing(source);
+}
+
+bool jwks_source_is_failing(const struct jwks_source *source)
+{
+    return atomic_load(&source->failures) > 0;
 }

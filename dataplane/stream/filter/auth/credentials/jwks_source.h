@@ -23,6 +23,8 @@ struct jwk_set *jwks_source_keys(struct jwks_source *source);
 void jwks_source_request_fetch(struct jwks_source *source, uint64_t now_ns);
 // Returns true while a fetch is requested or in flight, and before the first one.
 bool jwks_source_is_fetching(const struct jwks_source *source);
+// Returns true if the last fetch has failed.
+bool jwks_source_is_failing(const struct jwks_source *source);
 // Returns true if the last fetch has succeeded, and no other is under way.
 bool jwks_source_is_current(const struct jwks_source *source);
 

@@ -13,6 +13,7 @@ static void begin_message(struct postgres_login *login)
     uint8_t type = login->header[0];
     uint32_t length = load_be32(login->header + 1);
     login->left = length - 4;
+    login->is_refused = type == ERROR_RESPONSE;
     login->is_over = length < 4 || type == ERROR_RESPONSE || type == READY_FOR_QUERY ||
                      (type == BACKEND_KEY_DATA && login->left > POSTGRES_KEY_MAX);
 }

@@ -8,6 +8,7 @@ struct postgres_login {
     uint8_t header[5]; // the type and length of the current message
     uint8_t header_size;
     bool is_over;      // the rest of the session is of no interest
+    bool is_refused;   // it is over because of an ErrorResponse
     uint32_t left;     // bytes of the current message
     uint32_t key_size; // final once `is_over` is set; 0: the server sent no key
     uint8_t key[POSTGRES_KEY_MAX];
