@@ -231,6 +231,17 @@ groups:
           description: >-
             Raise the host's limit, or delete unused consumer groups.
             `weirctl show status` has the data plane's budgets.
+      - alert: WeirWorkersLate
+        expr: |
+          rate(weir_stream_late_milliseconds_total[5m]) > 100
+          or rate(weir_worker_late_milliseconds_total[5m]) > 100
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.plane }} workers of {{ $labels.instance }} lack CPU time."
+          description: >-
+            Run `weirctl show failures`. Check the CPU quota, swapping, and other processes on the
+            workers' CPUs.
       - alert: WeirThreadShortage
         expr: rate(weir_thread_shortages_total[5m]) > 0
         for: 10m

@@ -68,6 +68,7 @@ class Scene:
         self.here = self.lab.namespace("here")
         self.authority = Authority(self.lab.path("ca"))
         self.plane = self.control = self.config = self.before = self.bad = None
+        self.is_starved = False  # on purpose; otherwise a busy machine must raise no alert
 
     def serve(self, port, certificate=None):
         server = http_server.Server(self.here, (HOST, port), Origin, certificate)
@@ -160,6 +161,7 @@ class Scene:
             values = f"{value}x{STEPS}"
             if name.split("{")[0].endswith("_total"):
                 step = max(0, value - self.before.get(name, 0))
+                step *= self.is_starved or "_late_" not in name
                 values = f"0+{step}x{STEPS}" if lasts else f"0x9 {step}x{STEPS - 10}"
             series.append({"series": name, "values": values})
         query = 'count by (alertname) (count_over_time(ALERTS{alertstate="firing"}[1h]))'

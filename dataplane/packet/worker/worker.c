@@ -15,6 +15,7 @@
 #define SWEEP_BUCKETS  8 // besides what is due: an idle turn costs nobody anything
 #define ROTATE_MS_MAX  1000U
 #define TIMER_SLACK_NS 1000
+#define LATE_TURN_MS   50U
 
 static uint32_t receive_port(struct worker *worker, uint16_t index)
 {
@@ -231,6 +232,8 @@ static void account(struct worker *worker, uint64_t began_tsc, uint32_t packets)
     stats_add(counters->turns, 1);
     stats_set(counters->cycles, now_tsc - worker->started_tsc);
     stats_set(counters->flows, flow_table_used(worker->stage.flows));
+    if (unlikely(now_tsc - began_tsc > LATE_TURN_MS * worker->cycles_per_ms))
+        stats_add(counters->late_ms, (now_tsc - began_tsc) / worker->cycles_per_ms);
     if (packets == 0) {
         stats_add(counters->empty_turns, 1);
         return;

@@ -49,6 +49,8 @@ enum phase {
     X(SLOW, "slow", SERVER, SUCCESS, NONE, "the server responded later than slow-threshold")      \
     X(QUEUED, "queued", SERVER, SUCCESS, NONE,                                                    \
       "the request was slow because all servers were full")                                       \
+    X(LATE_TURN, "late-turn", HOST, SUCCESS, NONE,                                                \
+      "a worker lacked CPU time, so all its clients waited")                                      \
     X(DELAYED, "delayed", WEIR, SUCCESS, NONE,                                                    \
       "the request was slow because of a login, a retry, a file or another request's fetch")      \
     X(NO_PORTS, "no-ports", HOST, ABANDONED, NO_PORTS, "no local port is free")                   \

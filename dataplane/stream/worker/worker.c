@@ -12,6 +12,7 @@
 #include "base/os/scheduling.h"
 #include "base/transport/accept/handover.h"
 #include "base/transport/tls/tls_worker.h"
+#include "dataplane/stream/observe/recent.h"
 #include "dataplane/stream/worker/heap.h"
 #include "dataplane/stream/worker/memory.h"
 
@@ -21,6 +22,11 @@
 // How often it is looked whether a page is there, and for how long.
 #define PAGE_POLL_NS (100 * NANOSECONDS_PER_MICROSECOND)
 #define PAGE_WAIT_NS (2ull * NANOSECONDS_PER_SECOND)
+
+#define LATE_TURN_NS (50 * NANOSECONDS_PER_MILLISECOND)
+// Late turns are failures once they have taken a tenth of the time, as for the alert, and a second.
+#define LATE_SHARE     10U
+#define LATE_WINDOW_NS (LATE_SHARE * NANOSECONDS_PER_SECOND)
 
 static void wake(void *transport)
 {
@@ -166,6 +172,21 @@ static void publish_counts(struct stream_worker *worker)
     stats_set(&counts->limit_bytes, usage->limit_bytes);
 }
 
+// A request's own times begin when the worker reads it, so they lack the wait for the worker.
+// `*repaid_ns` is when the earlier late turns will have fallen to their share of the time.
+static void measure_turn(struct stream_worker *worker, uint64_t *repaid_ns)
+{
+    const uint64_t woke_ns = transport_now_ns(worker->transport), now_ns = clock_coarse_ns();
+    if (now_ns < woke_ns + LATE_TURN_NS)
+        return;
+    stats_add(&worker->counters.worker->late_ms, (now_ns - woke_ns) / NANOSECONDS_PER_MILLISECOND);
+    *repaid_ns = min_u64(max_u64(*repaid_ns, now_ns) + (LATE_SHARE * (now_ns - woke_ns)),
+                         now_ns + (2 * LATE_WINDOW_NS));
+    const struct failure failure = {.ending = {.cause = CAUSE_LATE_TURN, .phase = PHASE_REQUEST}};
+    if (*repaid_ns > now_ns + LATE_WINDOW_NS)
+        recent_add_failure(worker->counters.recent, &failure, now_ns);
+}
+
 static void *run(void *argument)
 {
     struct stream_worker *worker = argument;
@@ -181,7 +202,7 @@ static void *run(void *argument)
     publish_counts(worker);
     sem_post(&worker->done);
     struct memory_watch watch = {.next_ns = 0};
-    uint64_t until_ns = UINT64_MAX;
+    uint64_t until_ns = UINT64_MAX, repaid_ns = 0;
     while (!atomic_load_explicit(&worker->stop_ns, memory_order_acquire)) {
         until_ns = turn(worker, until_ns);
         adopt_next(worker);
@@ -200,6 +221,7 @@ static void *run(void *argument)
         proxy_share_datagrams(worker->proxy, retires || atomic_load(&worker->awaits_takeover));
         if (retires)
             retire(worker);
+        measure_turn(worker, &repaid_ns);
     }
     adopt_next(worker);
     finish(worker);
