@@ -35,6 +35,12 @@ void config_offer_page(const struct config_file_walk *walk, char *const *value, 
     config_offer_file(walk, value, record, (struct config_file){.key = key, .is_served = true});
 }
 
+void config_offer_dated(const struct config_file_walk *walk, char *const *value, const void *record,
+                        const char *key, enum config_file_dates dates)
+{
+    config_offer_file(walk, value, record, (struct config_file){.key = key, .dates = dates});
+}
+
 static void visit_error_pages(const struct config_file_walk *walk,
                               const struct config_error_page *pages, uint32_t count)
 {
@@ -47,8 +53,10 @@ static void visit_tls(const struct config_file_walk *walk, const struct config_l
 {
     if (tls->client == CONFIG_CLIENT_CERTIFICATE_OFF)
         return;
-    config_offer_input(walk, &tls->client_authorities, record, "tls.client-ca-file");
-    config_offer_input(walk, &tls->client_crl_file, record, "tls.client-crl-file");
+    config_offer_dated(walk, &tls->client_authorities, record, "tls.client-ca-file",
+                       CONFIG_DATES_CA);
+    config_offer_dated(walk, &tls->client_crl_file, record, "tls.client-crl-file",
+                       CONFIG_DATES_CRL);
 }
 
 static void visit_frontends(const struct config_file_walk *walk, const struct config *config)
@@ -101,10 +109,10 @@ static void visit_backends(const struct config_file_walk *walk, const struct con
         const struct config_backend *backend = &config->backends[i];
         visit_group(walk, &backend->health, &backend->discover);
         if (backend->connections.tls == CONFIG_ON) {
-            config_offer_input(walk, &backend->connections.authorities, backend,
-                               "connections.ca-file");
-            config_offer_input(walk, &backend->connections.crl_file, backend,
-                               "connections.crl-file");
+            config_offer_dated(walk, &backend->connections.authorities, backend,
+                               "connections.ca-file", CONFIG_DATES_CA);
+            config_offer_dated(walk, &backend->connections.crl_file, backend,
+                               "connections.crl-file", CONFIG_DATES_CRL);
         }
         for (uint32_t j = 0; j < backend->server_count; j++) {
             const struct config_server *server = &backend->servers[j];

@@ -18,12 +18,21 @@ enum config_file_use {
     CONFIG_FILE_CONTROL_SOCKET, // its directory is created too
 };
 
+// What a PEM file holds that expires. The entries of `certificates` are known by name instead.
+enum config_file_dates {
+    CONFIG_DATES_NONE,
+    CONFIG_DATES_CHAIN,
+    CONFIG_DATES_CA,
+    CONFIG_DATES_CRL,
+};
+
 // All pointers are borrowed from the configuration, or static.
 struct config_file {
     const char *key; // "log.path"
     const char *path;
     const void *value, *record; // for config_complain()
     enum config_file_use use;
+    enum config_file_dates dates;
     bool is_optional;     // the data plane starts without it
     bool is_served;       // clients receive its contents
     bool of_controlplane; // the control plane opens it
@@ -46,6 +55,8 @@ void config_offer_input(const struct config_file_walk *walk, char *const *value,
                         const char *key);
 void config_offer_page(const struct config_file_walk *walk, char *const *value, const void *record,
                        const char *key);
+void config_offer_dated(const struct config_file_walk *walk, char *const *value, const void *record,
+                        const char *key, enum config_file_dates dates);
 
 // Returns true for a regular file that is only read.
 static inline bool config_file_is_input(const struct config_file *file)

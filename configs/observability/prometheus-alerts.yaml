@@ -47,24 +47,35 @@ groups:
           summary: "A part of the configuration of {{ $labels.instance }} has no effect."
           description: Run `weirctl show status`.
       - alert: WeirCertificateExpiresSoon
-        expr: >-
-          weir_certificate_expiry_timestamp_seconds - time() < 1209600 unless
-          weir_certificate_expiry_timestamp_seconds - time() > weir_certificate_lifetime_seconds / 4
+        expr: |
+          (weir_certificate_expiry_timestamp_seconds - time() < 1209600
+            unless weir_certificate_expiry_timestamp_seconds - time()
+              > weir_certificate_lifetime_seconds / 4)
+          or (weir_controlplane_certificate_expiry_timestamp_seconds - time() < 1209600
+            unless weir_controlplane_certificate_expiry_timestamp_seconds - time()
+              > weir_controlplane_certificate_lifetime_seconds / 4)
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Certificate {{ $labels.certificate }} is overdue for renewal."
-          description: Run `weirctl show certificates`. Renew it, then reload.
+          description: >-
+            Run `weirctl show certificates`, or for the API's files `weirctl doctor`. Renew it, then
+            reload.
       - alert: WeirCertificateExpires
-        expr: >-
-          weir_certificate_expiry_timestamp_seconds - time() < 172800 unless
-          weir_certificate_expiry_timestamp_seconds - time() >
-          weir_certificate_lifetime_seconds / 12
+        expr: |
+          (weir_certificate_expiry_timestamp_seconds - time() < 172800
+            unless weir_certificate_expiry_timestamp_seconds - time()
+              > weir_certificate_lifetime_seconds / 12)
+          or (weir_controlplane_certificate_expiry_timestamp_seconds - time() < 172800
+            unless weir_controlplane_certificate_expiry_timestamp_seconds - time()
+              > weir_controlplane_certificate_lifetime_seconds / 12)
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "Certificate {{ $labels.certificate }} is about to expire, or has expired."
-          description: Run `weirctl show certificates`. Renew it, then reload.
+          description: >-
+            Run `weirctl show certificates`, or for the API's files `weirctl doctor`. Renew it, then
+            reload.
       - alert: WeirAcmeFailing
         expr: weir_acme_failing == 1 or weir_acme_refused == 1
         for: 10m

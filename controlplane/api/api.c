@@ -269,6 +269,11 @@ uint64_t api_turn(struct api *api, uint64_t now_ns)
     return waits_ns < due_ns ? waits_ns : due_ns;
 }
 
+const struct api_options *api_options_of(const struct api *api)
+{
+    return &api->options;
+}
+
 const struct api_counts *api_counts(const struct api *api)
 {
     return &api->counts;

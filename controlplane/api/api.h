@@ -169,3 +169,4 @@ struct api_counts {
     uint64_t wrong_tokens;
 };
 const struct api_counts *api_counts(const struct api *api);
+const struct api_options *api_options_of(const struct api *api);

@@ -28,7 +28,7 @@ static bool check_loaded(const struct facts *facts, const struct fact_certificat
                          struct doctor_report *report)
 {
     const struct doctor_subject *subject = facts->subject;
-    int64_t loaded = file->name ? get_integer(subject->loaded_expiry, file->name) : 0;
+    int64_t loaded = get_integer(subject->loaded_expiry, file->name ? file->name : file->path);
     if (loaded == 0 || loaded >= file->validity.not_after)
         return false;
     char date[DATE_SIZE];
@@ -55,7 +55,9 @@ static bool check_file(const struct facts *facts, const struct fact_certificate 
                    file->path, file->fault);
         report_remedy(report, "%s",
                       file->denied ? "run weirctl doctor as root"
-                                   : "put a PEM certificate there, or correct the path");
+                      : file->kind == CONFIG_DATES_CRL
+                          ? "put a PEM revocation list there, or correct the path"
+                          : "put a PEM certificate there, or correct the path");
     } else if (left < 0 || left < renewal_s(file->validity)) {
         report_add(report, "certificates", left < 0 ? DOCTOR_ERROR : DOCTOR_WARNING, "%s %s on %s",
                    file->path, left < 0 ? "expired" : "expires",
@@ -94,6 +96,8 @@ void check_certificates(const struct facts *facts, struct doctor_report *report)
     }
     for (size_t i = 0; i < facts->certificate_count; i++) {
         const struct fact_certificate *file = &facts->certificates[i];
+        if (!file->fault && file->validity.not_after == 0) // a list without a next update
+            continue;
         faulty |= check_file(facts, file, report);
         if (!first || file->validity.not_after < first->validity.not_after)
             first = file;

@@ -55,6 +55,7 @@ struct fact_certificate {
     const char *name; // in `certificates`, or NULL; borrowed
     char *path;       // owned
     bool of_controlplane;
+    enum config_file_dates kind;
     bool is_acme;
     bool denied;       // this user may not read it
     const char *fault; // why it cannot be read, or NULL; static

@@ -153,10 +153,10 @@ static void gather_disk(const char *root, const char *log, struct fact_disk *dis
 
 // Adds a file once. Returns NULL if there is no path or the file was added before.
 static struct fact_certificate *add_certificate(struct facts *facts, const char *name,
-                                                const char *path, bool is_bundle)
+                                                const char *path, enum config_file_dates kind)
 {
     for (size_t i = 0; path && !name && i < facts->certificate_count; i++) {
-        if (strcmp(facts->certificates[i].path, path) == 0)
+        if (facts->certificates[i].kind == kind && strcmp(facts->certificates[i].path, path) == 0)
             return NULL;
     }
     if (!path)
@@ -165,12 +165,12 @@ static struct fact_certificate *add_certificate(struct facts *facts, const char 
     facts->certificates = reallocarray(facts->certificates, count, sizeof(*facts->certificates));
     CHECK(facts->certificates);
     struct fact_certificate *added = &facts->certificates[count - 1];
-    *added = (struct fact_certificate){.name = name, .path = strdup(path)};
+    *added = (struct fact_certificate){.name = name, .path = strdup(path), .kind = kind};
     CHECK(added->path);
     char full[PATH_MAX];
     snprintf(full, sizeof(full), "%s%s", facts->subject->root, path);
     added->denied = access(full, R_OK) != 0 && errno == EACCES;
-    added->fault = tls_file_validity(full, is_bundle, &added->validity);
+    added->fault = tls_file_dates(full, kind, &added->validity);
     return added;
 }
 
@@ -207,11 +207,18 @@ static void gather_api_certificates(struct facts *facts, const char *process)
             snprintf(path, sizeof(path), "/proc/%s/cwd/%s", basename(process), file);
             file = path;
         }
-        struct fact_certificate *added = add_certificate(facts, NULL, file, i > 0);
+        struct fact_certificate *added =
+            add_certificate(facts, NULL, file, i > 0 ? CONFIG_DATES_CA : CONFIG_DATES_CHAIN);
         if (added)
             added->of_controlplane = true;
     }
     free(words);
+}
+
+static void add_dated_file(void *facts, const struct config_file *file)
+{
+    if (file->dates != CONFIG_DATES_NONE)
+        add_certificate(facts, NULL, file->path, file->dates);
 }
 
 static void gather_certificates(struct facts *facts)
@@ -223,18 +230,12 @@ static void gather_certificates(struct facts *facts)
         if (!config_certificate_is_used(config, i))
             continue;
         const char *path = entry->chain ? entry->chain : config_acme_path(config, entry, issued);
-        struct fact_certificate *added = add_certificate(facts, entry->name, path, false);
+        struct fact_certificate *added =
+            add_certificate(facts, entry->name, path, CONFIG_DATES_CHAIN);
         if (added)
             added->is_acme = config_is_automatic(entry);
     }
-    for (uint32_t i = 0; i < config->listener_count; i++)
-        add_certificate(facts, NULL, config->listeners[i].tls.client_authorities, true);
-    for (uint32_t i = 0; i < config->backend_count; i++)
-        add_certificate(facts, NULL, config->backends[i].connections.authorities, true);
-    add_certificate(facts, NULL, config->log.tls.client_authorities, true);
-    add_certificate(facts, NULL, config->stream.tracing.ca_file, true);
-    add_certificate(facts, NULL, config->rate_limit_store.ca_file, true);
-    add_certificate(facts, NULL, config->rate_limit_store.certificate_file, false);
+    config_files_visit(config, add_dated_file, facts);
 
     glob_t processes;
     host_glob(facts->subject->root, &processes, "/proc/[0-9]*");

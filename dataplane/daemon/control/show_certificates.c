@@ -38,6 +38,24 @@ static json_t *describe(const struct config_certificate *certificate,
                      (json_int_t)validity.not_after * 1000);
 }
 
+static json_t *list_files(const struct daemon *daemon)
+{
+    uint32_t count = 0;
+    const struct compiled_date *dates =
+        daemon->streams ? streams_dates(daemon->streams, &count) : NULL;
+    json_t *rows = json_array();
+    for (const struct compiled_date *date = dates; count > 0; count--, date++) {
+        if (date->key)
+            json_array_append_new(
+                rows,
+                json_pack("{s:o, s:s, s:s, s:I, s:I}", "file", ipc_text(date->name), "key",
+                          date->key, "state", expiry_state(date->validity, clock_realtime_ns()),
+                          "not_before_ms", (json_int_t)date->validity.not_before * 1000,
+                          "not_after_ms", (json_int_t)date->validity.not_after * 1000));
+    }
+    return rows;
+}
+
 void show_certificates(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     const struct daemon *daemon = context;
@@ -48,7 +66,7 @@ void show_certificates(void *context, const json_t *arguments, struct ipc_reply 
             json_array_append_new(rows, describe(&daemon->config->certificates[i],
                                                  streams_certificate(daemon->streams, i)));
     }
-    reply->result = json_pack("{s:o, s:o*}", "certificates", rows, "local_ca",
-                              daemon_acme_local_ca(daemon->config));
+    reply->result = json_pack("{s:o, s:o, s:o*}", "certificates", rows, "files", list_files(daemon),
+                              "local_ca", daemon_acme_local_ca(daemon->config));
     show_range_end(&range, reply->result);
 }

@@ -27,20 +27,21 @@ enum mirror_result {
 
 // What has slots: as many as there may be, and as many that left but still have requests. Slot 0 is
 // nobody's.
-#define LEDGER_LISTENER_SLOTS    (2 * CONFIG_LISTENERS_MAX + 1)
-#define LEDGER_ROUTE_SLOTS       (2 * CONFIG_HTTP_ROUTES_MAX + 1)
-#define LEDGER_BACKEND_SLOTS     (2 * CONFIG_BACKENDS_MAX + 1)
-#define LEDGER_CERTIFICATE_SLOTS (2 * CONFIG_CERTIFICATES_MAX + 1)
-#define LEDGER_SERVER_SLOTS      (2 * CONFIG_SERVERS_MAX + 1)
+#define LEDGER_LISTENER_SLOTS (2 * CONFIG_LISTENERS_MAX + 1)
+#define LEDGER_ROUTE_SLOTS    (2 * CONFIG_HTTP_ROUTES_MAX + 1)
+#define LEDGER_BACKEND_SLOTS  (2 * CONFIG_BACKENDS_MAX + 1)
+#define LEDGER_SERVER_SLOTS   (2 * CONFIG_SERVERS_MAX + 1)
 // Of caching routes. A family has at most 2^20 instances.
 #define LEDGER_CACHE_SLOTS ((1U << 20) / CACHE_RESULTS)
+
+// Certificates, and files of CAs and revocation lists.
+#define STREAM_DATES_MAX (4 * CONFIG_CERTIFICATES_MAX)
 
 enum ledger_kind {
     LEDGER_LISTENER,
     LEDGER_ROUTE,
     LEDGER_BACKEND,
     LEDGER_SERVER,
-    LEDGER_CERTIFICATE,  // only those in use, in the configuration's order
     LEDGER_CACHE_ROUTE,  // by route; slot 0 where it does not cache
     LEDGER_GRPC_BACKEND, // by backend; slot 0 where it has only HTTP/1
     LEDGER_KINDS,        // of what has no slots
@@ -158,12 +159,12 @@ enum ledger_kind {
     X(STREAM_SERVER_WHOLE, LEDGER_SERVER, 1, false, "weir_server_duration_seconds",                \
       STATS_HISTOGRAM, LEDGER_SERVER_SLOTS,                                                        \
       "Time until a server's last response byte, without waits for the client.")                   \
-    X(STREAM_CERTIFICATE_EXPIRY, LEDGER_CERTIFICATE, 1, false,                                     \
-      "weir_certificate_expiry_timestamp_seconds", STATS_GAUGE, LEDGER_CERTIFICATE_SLOTS,          \
-      "Unix time at which a loaded certificate, or another one in its chain, expires.")            \
-    X(STREAM_CERTIFICATE_LIFETIME, LEDGER_CERTIFICATE, 1, false,                                   \
-      "weir_certificate_lifetime_seconds", STATS_GAUGE, LEDGER_CERTIFICATE_SLOTS,                  \
-      "Length of a loaded certificate's validity period.")                                         \
+    X(STREAM_CERTIFICATE_EXPIRY, LEDGER_KINDS, 1, false,                                           \
+      "weir_certificate_expiry_timestamp_seconds", STATS_GAUGE, STREAM_DATES_MAX,                  \
+      "Unix time at which a loaded chain, CA file or revocation list expires. Files have a "       \
+      "`kind`.")                                                                                   \
+    X(STREAM_CERTIFICATE_LIFETIME, LEDGER_KINDS, 1, false, "weir_certificate_lifetime_seconds",    \
+      STATS_GAUGE, STREAM_DATES_MAX, "Length of a loaded certificate's validity period.")          \
     X(STREAM_CACHE_REQUESTS, LEDGER_CACHE_ROUTE, CACHE_RESULTS, false,                             \
       "weir_cache_requests_total", STATS_COUNTER, CACHE_RESULTS *LEDGER_CACHE_SLOTS,               \
       "Completed requests of a caching route, by what the cache did.")                             \

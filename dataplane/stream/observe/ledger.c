@@ -11,10 +11,9 @@
 #include "dataplane/stream/observe/recent.h"
 
 static const uint32_t slots_of[LEDGER_KINDS] = {
-    [LEDGER_LISTENER] = LEDGER_LISTENER_SLOTS,       [LEDGER_ROUTE] = LEDGER_ROUTE_SLOTS,
-    [LEDGER_BACKEND] = LEDGER_BACKEND_SLOTS,         [LEDGER_SERVER] = LEDGER_SERVER_SLOTS,
-    [LEDGER_CERTIFICATE] = LEDGER_CERTIFICATE_SLOTS, [LEDGER_CACHE_ROUTE] = LEDGER_CACHE_SLOTS,
-    [LEDGER_GRPC_BACKEND] = LEDGER_BACKEND_SLOTS,
+    [LEDGER_LISTENER] = LEDGER_LISTENER_SLOTS, [LEDGER_ROUTE] = LEDGER_ROUTE_SLOTS,
+    [LEDGER_BACKEND] = LEDGER_BACKEND_SLOTS,   [LEDGER_SERVER] = LEDGER_SERVER_SLOTS,
+    [LEDGER_CACHE_ROUTE] = LEDGER_CACHE_SLOTS, [LEDGER_GRPC_BACKEND] = LEDGER_BACKEND_SLOTS,
 };
 
 #define FAMILIES_MAX (STREAM_COUNTERS + 64U)
@@ -357,8 +356,8 @@ void ledger_hear_health(struct ledger *ledger, struct health_report *report)
 static enum error place(struct ledger *ledger, struct placement *placement, uint32_t kind,
                         const char *within, const char *name)
 {
-    static const char *const keys[LEDGER_KINDS] = {"listener",    "route", "backend", "server",
-                                                   "certificate", "route", "backend"};
+    static const char *const keys[LEDGER_KINDS] = {"listener", "route", "backend",
+                                                   "server",   "route", "backend"};
     char label[STATS_LABEL_SIZE];
     if (within)
         label_server(within, name, label);
@@ -415,11 +414,6 @@ static enum error place_all(struct ledger *ledger, const struct config *config,
         for (uint32_t i = 0; !error && set->object_name && set->object_name(config, i); i++)
             error =
                 place(ledger, placement, LEDGER_KIND_OF_SET(s), NULL, set->object_name(config, i));
-    }
-    for (uint32_t i = 0; !error && i < config->certificate_count; i++) {
-        if (config_certificate_is_used(config, i))
-            error =
-                place(ledger, placement, LEDGER_CERTIFICATE, NULL, config->certificates[i].name);
     }
     return error;
 }
@@ -486,12 +480,10 @@ enum error ledger_place(struct ledger *ledger, const struct config *config,
                         struct placement **placement, char *why)
 {
     ledger_sweep(ledger);
-    uint32_t counts[LEDGER_ALL_KINDS] = {config->listener_count,
-                                         config->http_route_count,
-                                         config->backend_count,
-                                         [LEDGER_CERTIFICATE] = config->certificate_count,
-                                         [LEDGER_CACHE_ROUTE] = config->http_route_count,
-                                         [LEDGER_GRPC_BACKEND] = config->backend_count};
+    uint32_t counts[LEDGER_ALL_KINDS] = {
+        config->listener_count, config->http_route_count,
+        config->backend_count, [LEDGER_CACHE_ROUTE] = config->http_route_count,
+        [LEDGER_GRPC_BACKEND] = config->backend_count};
     for (uint32_t i = 0; i < config->backend_count; i++)
         counts[LEDGER_SERVER] += config->backends[i].server_count;
     for (uint32_t s = 0; s < METRIC_SETS_MAX; s++) {

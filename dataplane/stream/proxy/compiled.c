@@ -66,6 +66,45 @@ static enum error create_tls(struct compiled *compiled, char *why)
     return error;
 }
 
+static void count_file(void *count, const struct config_file *file)
+{
+    *(uint32_t *)count += file->dates != CONFIG_DATES_NONE;
+}
+
+// Whoever uses a file reports that it cannot be read.
+static void add_file(void *context, const struct config_file *file)
+{
+    struct compiled *compiled = context;
+    if (file->dates == CONFIG_DATES_NONE || file->of_controlplane)
+        return;
+    struct compiled_date *date = compiled->dates + compiled->date_count;
+    for (const struct compiled_date *it = date; it > compiled->dates && it[-1].key; it--) {
+        if (it[-1].kind == file->dates && strcmp(it[-1].name, file->path) == 0)
+            return;
+    }
+    *date = (struct compiled_date){.name = file->path, .key = file->key, .kind = file->dates};
+    if (!tls_file_dates(file->path, file->dates, &date->validity) && date->validity.not_after)
+        compiled->date_count++;
+}
+
+static enum error list_dates(struct compiled *compiled)
+{
+    const struct config *config = compiled->config;
+    uint32_t count = config->certificate_count;
+    config_files_visit(config, count_file, &count);
+    compiled->dates = calloc(count + 1U, sizeof(*compiled->dates));
+    if (!compiled->dates)
+        return ERROR_NO_MEMORY;
+    for (uint32_t i = 0; i < config->certificate_count; i++) {
+        if (config_certificate_is_used(config, i))
+            compiled->dates[compiled->date_count++] = (struct compiled_date){
+                .name = config->certificates[i].name,
+                .validity = tls_certificate_validity(compiled->certificates[i])};
+    }
+    config_files_visit(config, add_file, compiled);
+    return ERROR_NONE;
+}
+
 // With a caching route, unsafe requests on any other route must invalidate what it has stored.
 static const struct handler *backend_handler_of(const struct config *config)
 {
@@ -119,6 +158,8 @@ enum error compiled_create(const struct config *config, struct compiled **compil
     if (!error)
         error = create_tls(made, why);
     if (!error)
+        error = list_dates(made);
+    if (!error)
         error = filter_chains_add_tls(made->chains, made->listener_tls, why);
     if (error)
         compiled_release(made);
@@ -144,6 +185,7 @@ void compiled_release(struct compiled *compiled)
     free(compiled->listener_tls);
     free(compiled->backend_tls);
     free(compiled->certificates);
+    free(compiled->dates);
     free(compiled->handlers);
     free(compiled->body_filters);
     config_destroy((struct config *)(uintptr_t)config);

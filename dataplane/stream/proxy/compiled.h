@@ -13,6 +13,14 @@
 #include "dataplane/stream/filter/chain.h"
 #include "dataplane/stream/route/route.h"
 
+// Something that expires. The texts are borrowed from the configuration, or static.
+struct compiled_date {
+    const char *name;            // in `certificates`, or else the path of a file
+    const char *key;             // that names the file first; NULL for an entry of `certificates`
+    enum config_file_dates kind; // CONFIG_DATES_NONE likewise
+    struct tls_validity validity;
+};
+
 struct compiled {
     struct intern_entry references;
     const struct config *config; // one reference
@@ -27,6 +35,8 @@ struct compiled {
     struct tls_context *log_tls;       // of the log's listener, or NULL
     // One for each of `certificates`, borrowed from the contexts; NULL where nothing uses it.
     const struct tls_certificate **certificates;
+    struct compiled_date *dates; // the certificates in use, and then each other file once
+    uint32_t date_count;
 };
 
 // Reads the certificates, error pages and credentials. ERROR_NO_MEMORY, ERROR_INVALID: `why` names

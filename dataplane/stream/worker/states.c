@@ -1,8 +1,10 @@
-// The states of backends and servers as metrics. They come from the functions of `weirctl show`, so
-// the two cannot disagree. Each object has one sample, whose label changes with its state.
+// The states of backends and servers, and the dates of certificates, as metrics. They come from the
+// functions of `weirctl show`, so the two cannot disagree. Each backend and server has one sample,
+// whose label changes with its state.
 #include <stdio.h>
 #include <string.h>
 
+#include "base/bytes/escape.h"
 #include "dataplane/stream/worker/streams_priv.h"
 
 // The main thread has the slots of the access log's thread, which counts nothing of servers.
@@ -75,4 +77,47 @@ void streams_publish_states(struct streams *streams)
     }
     hide_removed(streams, STREAM_BACKEND_STATE, streams->backend_states);
     hide_removed(streams, STREAM_SERVER_STATE, streams->server_states);
+}
+
+// A path may have any bytes and any length, so its label has the plain characters of its end.
+static void label_date(const struct compiled_date *date, char label[static STATS_LABEL_SIZE])
+{
+    static const char *const kinds[] = {[CONFIG_DATES_NONE] = "",
+                                        [CONFIG_DATES_CHAIN] = ",kind=\"chain\"",
+                                        [CONFIG_DATES_CA] = ",kind=\"ca\"",
+                                        [CONFIG_DATES_CRL] = ",kind=\"crl\""};
+    char name[STATS_LABEL_SIZE - 32];
+    const size_t size = strlen(date->name);
+    (void)snprintf(name, sizeof(name), "%s", date->name + size - MIN(size, sizeof(name) - 1));
+    for (char *at = name; *at; at++) {
+        if (!escape_is_plain((uint8_t)*at))
+            *at = '?';
+    }
+    (void)snprintf(label, STATS_LABEL_SIZE, "certificate=\"%s\"%s", name, kinds[date->kind]);
+}
+
+void streams_publish_dates(struct streams *streams)
+{
+    const uint32_t count = MIN(streams->compiled->date_count, STREAM_DATES_MAX);
+    const uint32_t used =
+        stats_reader_labels_used(streams_stats(streams), STREAM_CERTIFICATE_EXPIRY);
+    for (uint32_t i = 0; i < MAX(count, used); i++) {
+        char label[STATS_LABEL_SIZE] = "";
+        if (i < count) {
+            const struct tls_validity *valid = &streams->compiled->dates[i].validity;
+            label_date(&streams->compiled->dates[i], label);
+            stats_set(gauge(streams, STREAM_CERTIFICATE_EXPIRY, i),
+                      (uint64_t)MAX(valid->not_after, 0));
+            stats_set(gauge(streams, STREAM_CERTIFICATE_LIFETIME, i),
+                      (uint64_t)MAX(valid->not_after - valid->not_before, 0));
+        }
+        stats_set_label(ledger_stats(streams->ledger), STREAM_CERTIFICATE_EXPIRY, i, label);
+        stats_set_label(ledger_stats(streams->ledger), STREAM_CERTIFICATE_LIFETIME, i, label);
+    }
+}
+
+const struct compiled_date *streams_dates(const struct streams *streams, uint32_t *count)
+{
+    *count = streams->compiled->date_count;
+    return streams->compiled->dates;
 }

@@ -119,25 +119,6 @@ static enum error prepare(struct streams *streams, struct compiled *compiled,
     return error;
 }
 
-// In the slots of the access log's thread, which counts nothing of certificates.
-static void publish_expiry(const struct streams *streams)
-{
-    const struct compiled *compiled = streams->compiled;
-    struct stats *stats = ledger_stats(streams->ledger);
-    for (uint32_t i = 0, used = 0; i < compiled->config->certificate_count; i++) {
-        if (!config_certificate_is_used(compiled->config, i))
-            continue;
-        uint32_t slot = streams_slot(streams, LEDGER_CERTIFICATE, used++);
-        struct tls_validity validity = tls_certificate_validity(compiled->certificates[i]);
-        int64_t expiry = validity.not_after;
-        stats_set(stats_slot(stats, STREAM_CERTIFICATE_EXPIRY, streams->worker_count, slot),
-                  expiry > 0 ? (uint64_t)expiry : 0);
-        int64_t lifetime = expiry - validity.not_before;
-        stats_set(stats_slot(stats, STREAM_CERTIFICATE_LIFETIME, streams->worker_count, slot),
-                  lifetime > 0 ? (uint64_t)lifetime : 0);
-    }
-}
-
 // Frees the records of the generations that no worker has any more.
 static void forget_generations(struct generation_holders **at)
 {
@@ -264,7 +245,7 @@ void streams_commit(struct streams *streams, struct streams_plan *plan)
     config_destroy((struct config *)(uintptr_t)streams->config);
     streams->config = config_hold(plan->config);
     streams_publish_states(streams);
-    publish_expiry(streams);
+    streams_publish_dates(streams);
     free(plan);
 }
 

@@ -181,6 +181,8 @@ const struct http_routes *streams_routes(const struct streams *streams);
 
 // By the certificate's index in the configuration. NULL if nothing uses it.
 const struct tls_certificate *streams_certificate(const struct streams *streams, uint32_t index);
+// Returns all that expires in the running configuration. It is valid until the next change.
+const struct compiled_date *streams_dates(const struct streams *streams, uint32_t *count);
 
 // Both return NULL if the node has no cache.
 struct cache_store *streams_cache(const struct streams *streams);

@@ -91,6 +91,8 @@ uint64_t streams_keep_cache(struct streams *streams, uint64_t now_ns);
 void streams_publish_states(struct streams *streams);
 // The same for one backend. `first_server` is the number of servers in the backends before it.
 void streams_publish_backend(struct streams *streams, uint32_t backend, uint32_t first_server);
+// Copies the dates of the running configuration to the metrics.
+void streams_publish_dates(struct streams *streams);
 // Removes the state of a server that has left its backend.
 void streams_hide_server(struct streams *streams, uint32_t slot);
 

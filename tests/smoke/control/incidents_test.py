@@ -264,6 +264,10 @@ class Incidents(harness.LabTest):
     def test_the_own_certificate_has_expired(scene):
         start_with_tls(scene, expired(scene, "site"))
 
+    @incident("WeirCertificateExpires", r"\n\S+ +expired .*connections.ca-file")
+    def test_the_ca_of_the_servers_has_expired(scene):
+        scene.start({"connections": {"tls": "on", "ca-file": expired(scene, "old")["chain"]}})
+
     @incident("WeirServerDown", r"\bs2 .*down .*refused")
     def test_a_server_fails_its_checks(scene):
         scene.start(backend("app", GOOD, NOBODY, health={"check": "tcp", "interval": "100ms"}))
@@ -476,6 +480,14 @@ class Oddities(harness.LabTest):
                 client.sendall(probe)
         scene.wait_for_metric("weir_listener_unserved_total", 100)
         scene.wait_for_metric("weir_listener_served_total", 5)
+
+    @oddity
+    def test_an_old_root_beside_a_valid_one(scene):
+        bundle = pathlib.Path(expired(scene, "old")["chain"])
+        bundle.write_bytes(bundle.read_bytes() + pathlib.Path(scene.authority.file).read_bytes())
+        scene.start({"connections": {"tls": "on", "ca-file": str(bundle)}})
+        scene.test.assertEqual(["valid"], [
+            file["state"] for file in scene.plane.ask("show", "certificates")["files"]])
 
     @oddity
     def test_servers_in_their_other_role(scene):

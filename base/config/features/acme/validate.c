@@ -267,7 +267,9 @@ static void visit_files(const struct config_file_walk *walk, const struct config
                                                .use = CONFIG_FILE_STORAGE,
                                                .is_optional = true});
     struct config_file file = {.key = "acme.ca-file", .is_optional = true, .of_controlplane = true};
+    file.dates = CONFIG_DATES_CA;
     config_offer_file(walk, &acme->ca_file, acme, file);
+    file.dates = CONFIG_DATES_NONE;
     file.key = "acme.external-account.key-file";
     config_offer_file(walk, &acme->external_account.key_file, acme, file);
     file.key = "acme.dns-hook";

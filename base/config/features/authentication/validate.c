@@ -265,7 +265,7 @@ static void visit_files(const struct config_file_walk *walk, const struct config
         config_offer_input(walk, &entry->jwt.jwks_file, entry, "jwt.jwks-file");
         config_offer_input(walk, &entry->jwt.key_file, entry, "jwt.key-file");
         config_offer_input(walk, &entry->jwt.secret_file, entry, "jwt.secret-file");
-        config_offer_input(walk, &entry->jwt.ca_file, entry, "jwt.ca-file");
+        config_offer_dated(walk, &entry->jwt.ca_file, entry, "jwt.ca-file", CONFIG_DATES_CA);
         config_offer_input(walk, &entry->jwt.revoked_file, entry, "jwt.revoked-file");
         config_offer_input(walk, &entry->api_key.file, entry, "api-key.file");
         config_offer_input(walk, &entry->signed_url.file, entry, "signed-url.file");

@@ -380,9 +380,10 @@ static void visit_files(const struct config_file_walk *walk, const struct config
     const struct config_limit_store *store = &config->rate_limit_store;
     config_offer_input(walk, &store->password_file, store, "rate-limit-store.password-file");
     if (store->tls == CONFIG_ON) {
-        config_offer_input(walk, &store->ca_file, store, "rate-limit-store.ca-file");
-        config_offer_input(walk, &store->certificate_file, store,
-                           "rate-limit-store.certificate-file");
+        config_offer_dated(walk, &store->ca_file, store, "rate-limit-store.ca-file",
+                           CONFIG_DATES_CA);
+        config_offer_dated(walk, &store->certificate_file, store,
+                           "rate-limit-store.certificate-file", CONFIG_DATES_CHAIN);
     }
 }
 

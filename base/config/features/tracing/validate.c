@@ -8,7 +8,7 @@ static void visit_files(const struct config_file_walk *walk, const struct config
 {
     const struct config_tracing *tracing = &config->stream.tracing;
     config_offer_input(walk, &tracing->headers_file, tracing, "stream.tracing.headers-file");
-    config_offer_input(walk, &tracing->ca_file, tracing, "stream.tracing.ca-file");
+    config_offer_dated(walk, &tracing->ca_file, tracing, "stream.tracing.ca-file", CONFIG_DATES_CA);
 }
 
 static void review(struct reader *reader)

@@ -127,8 +127,9 @@ static void visit_files(const struct config_file_walk *walk, const struct config
         config_offer_input(walk, &forwarder->sasl.password_file, forwarder, "sasl.password-file");
         if (forwarder->tls != CONFIG_ON)
             continue;
-        config_offer_input(walk, &forwarder->ca_file, forwarder, "ca-file");
-        config_offer_input(walk, &forwarder->certificate_file, forwarder, "certificate-file");
+        config_offer_dated(walk, &forwarder->ca_file, forwarder, "ca-file", CONFIG_DATES_CA);
+        config_offer_dated(walk, &forwarder->certificate_file, forwarder, "certificate-file",
+                           CONFIG_DATES_CHAIN);
     }
 }
 

@@ -46,7 +46,21 @@ static enum error view_loaded(const json_t *result, bool all, FILE *out, FILE *n
                 {"NAMES", "names", VIEW_TEXTS, NULL},
             },
     };
+    static const struct view files = {
+        .rows = "files",
+        .columns =
+            {
+                {"FILE", "file", VIEW_TEXT, NULL},
+                {"STATE", "state", VIEW_TEXT, NULL},
+                {"EXPIRES", "not_after_ms", VIEW_TIME, NULL},
+                {"KEY", "key", VIEW_TEXT, NULL},
+            },
+    };
     enum error error = view_print(&view, result, all, out, notes);
+    if (!error && json_array_size(json_object_get(result, "files")) > 0) {
+        fputc('\n', out);
+        error = view_print(&files, result, all, out, notes);
+    }
     fflush(out);
     JSON_FOR_EACH (row, json_object_get(result, "certificates")) {
         if (json_is_false(json_object_get(row, "used")))
