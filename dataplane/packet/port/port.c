@@ -1,4 +1,6 @@
 #include "dataplane/packet/port/port.h"
+#include "base/number.h"
+#include "base/os/clock.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -469,6 +471,15 @@ enum error port_start(struct port *port, char *why)
     return ERROR_NONE;
 }
 
+#define SLOW_READ_NS (500 * NANOSECONDS_PER_MILLISECOND)
+#define READ_BACKOFF 30U
+
+// The last counters of each device, by DPDK's ID. Main thread.
+static struct reading {
+    struct port_counters counters;
+    uint64_t due_ns; // no read begins before
+} readings[RTE_MAX_ETHPORTS];
+
 void port_stop(struct port *port)
 {
     CHECK(!port->stopped);
@@ -476,6 +487,7 @@ void port_stop(struct port *port)
     port_kernel_drops_forget(port);
     if (!port->carrier)
         detach(port);
+    memset(readings, 0, sizeof(readings)); // another device may get the ID
     port->stopped = true;
 }
 
@@ -517,13 +529,29 @@ bool port_link_up(const struct port *port, uint32_t *speed_mbps)
     return up && (port->kernel_interface == 0 || kernel_link_up(port->kernel_interface));
 }
 
+// A virtual function may ask its host for the counters, and wait for seconds. The main thread has a
+// watchdog, so after a slow read the last counters of that device serve for 30 times as long, and
+// those of the other devices for as long again.
 static void read_counters(uint16_t id, bool is_reset, struct port_counters *counters)
 {
-    *counters = (struct port_counters){.rx_packets = 0};
-    struct rte_eth_stats stats;
-    if (is_reset || rte_eth_stats_get(id, &stats) != 0)
+    static uint64_t all_due_ns;
+    struct reading *last = &readings[id];
+    if (is_reset)
+        last->counters = (struct port_counters){.rx_packets = 0};
+    *counters = last->counters;
+    const uint64_t began_ns = clock_monotonic_ns();
+    if (is_reset || began_ns < max_u64(last->due_ns, all_due_ns))
         return;
-    *counters = (struct port_counters){
+    struct rte_eth_stats stats;
+    const int error = rte_eth_stats_get(id, &stats);
+    const uint64_t took_ns = clock_monotonic_ns() - began_ns;
+    if (took_ns > SLOW_READ_NS) {
+        last->due_ns = began_ns + (READ_BACKOFF * took_ns);
+        all_due_ns = began_ns + (2 * took_ns);
+    }
+    if (error)
+        return;
+    *counters = last->counters = (struct port_counters){
         .rx_packets = stats.ipackets,
         .rx_bytes = stats.ibytes,
         .tx_packets = stats.opackets,

@@ -59,6 +59,19 @@ static void sample_member(void *context, const struct plane_member_view *view)
     stats_set_label(plane->stats, COUNTER_MEMBER_STATE, view->slot, label);
 }
 
+// The VLANs of a device share its counters.
+static void sample_device(struct plane *plane, const struct port *device)
+{
+    struct port_counters counters;
+    port_read_counters(device, &counters);
+    for (uint32_t i = 0; i < plane->shared.port_count; i++) {
+        if (plane->shared.ports[i] != device && plane->shared.ports[i]->carrier != device)
+            continue;
+        stats_set(gauge(plane, COUNTER_PORT_RX_MISSED, i), counters.rx_missed);
+        stats_set(gauge(plane, COUNTER_PORT_RX_ERRORS, i), counters.rx_errors);
+    }
+}
+
 // The first four reasons refuse a new flow. With NAT, the others also hit replies to spoofed
 // sources, and a SYN without a path counts as one without a reply.
 static void sample_vip(struct plane *plane, uint32_t slot)
@@ -82,11 +95,9 @@ void plane_update_gauges(struct plane *plane, uint64_t now_ns)
 {
     for (uint32_t i = 0; i < plane->shared.port_count; i++) {
         const struct port *port = plane->shared.ports[i];
-        struct port_counters counters;
-        port_read_counters(port, &counters);
         stats_set(gauge(plane, COUNTER_PORT_LINK_UP, i), !port->link_down);
-        stats_set(gauge(plane, COUNTER_PORT_RX_MISSED, i), counters.rx_missed);
-        stats_set(gauge(plane, COUNTER_PORT_RX_ERRORS, i), counters.rx_errors);
+        if (!port->carrier)
+            sample_device(plane, port);
     }
     for (uint32_t slot = 1; slot < plane->tables->service_limit; slot++)
         sample_vip(plane, slot);
