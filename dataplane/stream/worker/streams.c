@@ -235,6 +235,19 @@ static void update_socket_access(const struct streams *streams, const struct con
     }
 }
 
+// Requests that go to a listener's own backend have their latency in slot 0 of the routes.
+static void label_default_route(const struct streams *streams)
+{
+    const char *label = "";
+    for (uint32_t i = 0; i < streams->config->listener_count; i++) {
+        const struct config_listener *listener = &streams->config->listeners[i];
+        if (listener->protocol == CONFIG_STREAM_HTTP && listener->backend != CONFIG_NONE)
+            label = "route=\"(default)\"";
+    }
+    stats_set_label(ledger_stats(streams->ledger), STREAM_ROUTE_FIRST_BYTE, 0, label);
+    stats_set_label(ledger_stats(streams->ledger), STREAM_ROUTE_WHOLE, 0, label);
+}
+
 void streams_commit(struct streams *streams, struct streams_plan *plan)
 {
     descriptors_measure();
@@ -246,6 +259,7 @@ void streams_commit(struct streams *streams, struct streams_plan *plan)
     streams->config = config_hold(plan->config);
     streams_publish_states(streams);
     streams_publish_dates(streams);
+    label_default_route(streams);
     free(plan);
 }
 
