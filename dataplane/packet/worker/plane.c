@@ -181,6 +181,7 @@ static enum error create_worker(struct plane *plane, uint32_t index)
 
     uint64_t flow_secrets[FOLD_SECRETS];
     random_os_bytes(flow_secrets, sizeof(flow_secrets));
+    stage->now_ms = WORKER_CLOCK_START_MS; // for the flows that an upgrade restores
     stage->cursors = calloc(TABLES_POOL_SLOTS, sizeof(*stage->cursors));
     stage->handoff = calloc(plane->worker_count, sizeof(struct mailbox *));
     worker->page = calloc(1, sizeof(*worker->page));

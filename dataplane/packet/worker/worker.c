@@ -193,7 +193,8 @@ uint32_t worker_turn(struct worker *worker)
     stage->tap = atomic_load_explicit(&worker->tap, memory_order_acquire);
     stage->links = atomic_load_explicit(&shared->links, memory_order_acquire);
     uint64_t now_tsc = rte_rdtsc();
-    stage->now_ms = (uint32_t)((now_tsc - worker->started_tsc) / worker->cycles_per_ms);
+    stage->now_ms =
+        WORKER_CLOCK_START_MS + (uint32_t)((now_tsc - worker->started_tsc) / worker->cycles_per_ms);
     stage->limits.now_ns = 0;
     stage->now_ticks = (uint32_t)(now_tsc >> HANDSHAKE_TICK_BITS);
     ban_begin_turn(stage, atomic_load_explicit(&worker->bans, memory_order_acquire));

@@ -57,6 +57,10 @@ struct worker_ending {
     uint64_t ended;
 };
 
+// The clock of milliseconds wraps every 49 days. It starts two seconds before that, so that a
+// comparison that ignores the wrap fails in tests, and not in service.
+#define WORKER_CLOCK_START_MS (UINT32_MAX - 2000U)
+
 struct worker {
     uint32_t index;
     uint32_t core;

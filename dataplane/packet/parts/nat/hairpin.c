@@ -19,10 +19,11 @@ static uint32_t common_bits(const struct ip_address *a, const struct ip_address 
 void hairpin_report(struct stage *stage, const struct flow_pair *pair)
 {
     const struct tables_member *member = &stage->tables->members[pair->member];
+    const uint32_t reported_ms = stage->nat->hairpin_reported_ms;
     if (common_bits(&pair->client, &member->address) < member->network_length ||
-        stage->nat->hairpin_quiet_until_ms - stage->now_ms - 1 < REPORT_INTERVAL_MS)
+        (reported_ms != 0 && stage->now_ms - reported_ms < REPORT_INTERVAL_MS))
         return;
-    stage->nat->hairpin_quiet_until_ms = stage->now_ms + REPORT_INTERVAL_MS;
+    stage->nat->hairpin_reported_ms = stage->now_ms ? stage->now_ms : UINT32_MAX;
     send_news(stage,
               &(struct news_message){.hairpin_member = pair->member, .address = pair->client});
 }

@@ -12,7 +12,7 @@
 struct nat {
     struct syn_connection *connections; // owned; by flow_pair_number(); 0 heads the timer list
     uint32_t connection_count;
-    uint32_t hairpin_quiet_until_ms;                 // the earliest time of the next hairpin report
+    uint32_t hairpin_reported_ms; // of the last hairpin report; 0: there was none
     uint32_t identifications[STAGE_IDENTIFICATIONS]; // how many fullnat_identify() has given
 };
 
