@@ -56,7 +56,8 @@ static void sample_member(void *context, const struct plane_member_view *view)
     (void)snprintf(label, sizeof(label), "pool=\"%s\",member=\"%s\",state=\"%s\"", view->pool,
                    view->name, view->state);
     stats_set(gauge(plane, COUNTER_MEMBER_STATE, view->slot), 1);
-    stats_set_label(plane->stats, COUNTER_MEMBER_STATE, view->slot, label);
+    stats_set_label(plane->stats, COUNTER_MEMBER_STATE, view->slot,
+                    plane->tables->members[view->slot].removed ? "" : label);
 }
 
 // The VLANs of a device share its counters.

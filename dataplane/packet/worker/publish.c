@@ -148,12 +148,12 @@ static void label_services(struct plane *plane, const struct tables *old, const 
         bool was_used = slot < old_limit && old->services[slot].used;
         bool used = slot < now->service_limit && now->services[slot].used;
         char label[STATS_LABEL_SIZE] = "";
-        if (used)
+        if (used && !now->services[slot].removed)
             snprintf(label, sizeof(label), "vip=\"%s\"", now->services[slot].name);
         if (used || was_used)
             relabel(plane, families, RTE_DIM(families), slot, was_used, used, label);
         const uint32_t old_ids = was_used ? old->services[slot].quic_config_ids : 0;
-        const uint32_t ids = used ? now->services[slot].quic_config_ids : 0;
+        const uint32_t ids = label[0] ? now->services[slot].quic_config_ids : 0;
         if (old_ids || ids)
             label_quic(plane, slot, old_ids, ids, used ? now->services[slot].name : "");
         for (uint32_t w = 0; used && !was_used && w < plane->worker_count; w++)
@@ -172,12 +172,12 @@ static void label_members(struct plane *plane, const struct tables *old, const s
         bool was_used = slot < old_limit && old->members[slot].used;
         bool used = slot < now->member_limit && now->members[slot].used;
         char label[STATS_LABEL_SIZE] = "";
-        if (used)
+        if (used && !now->members[slot].removed)
             snprintf(label, sizeof(label), "pool=\"%s\",member=\"%s\"",
                      now->members[slot].pool_name, now->members[slot].name);
         if (used || was_used)
             relabel(plane, families, RTE_DIM(families), slot, was_used, used, label);
-        if (used != was_used)
+        if (used != was_used || (used && now->members[slot].removed != old->members[slot].removed))
             plane_forget_member(plane, slot);
         for (uint32_t w = 0; used && !was_used && w < plane->worker_count; w++)
             handshakes_forget(&plane->workers[w]->stage.handshakes, slot);

@@ -17,6 +17,7 @@ static const uint32_t slots_of[LEDGER_KINDS] = {
 };
 
 #define FAMILIES_MAX (STREAM_COUNTERS + 64U)
+#define HIDDEN       UINT32_MAX
 
 struct family_objects {
     uint32_t kind, parts;
@@ -32,11 +33,13 @@ struct ledger {
     struct stats_reader *reader;
     uint32_t writers;
     struct registry *registries[LEDGER_ALL_KINDS];
-    uint32_t *uses[LEDGER_ALL_KINDS];                    // by slot: placements that have it
-    struct placement *placements;                        // all that are held by somebody, or were
-    _Atomic bool *drained;                               // by a server's slot
-    _Atomic struct active_server *active;                // by a backend's slot
-    struct health_table health;                          //
+    uint32_t *uses[LEDGER_ALL_KINDS];     // by slot: placements that have it
+    uint32_t *rounds[LEDGER_ALL_KINDS];   // by slot: the last in which it was current, or HIDDEN
+    uint32_t round;                       // of ledger_sweep()
+    struct placement *placements;         // all that are held by somebody, or were
+    _Atomic bool *drained;                // by a server's slot
+    _Atomic struct active_server *active; // by a backend's slot
+    struct health_table health;           //
     struct recent *recents[CONFIG_STREAM_CORES_MAX + 1]; // owned; by worker, and then NULL
 };
 
@@ -92,18 +95,19 @@ static const char *part_label(const struct ledger *ledger, uint32_t kind, uint32
     return parts == PARTIES ? parties[part] : classes[part];
 }
 
-// Names all instances of a slot; `name` NULL: hides them, and sets them back to zero.
+// Names all instances of a slot. An empty `name` hides them, and NULL also sets them back to zero.
 static void label_slot(struct ledger *ledger, uint32_t kind, uint32_t slot, const char *name)
 {
     char label[STATS_LABEL_SIZE];
+    const bool is_shown = name && *name;
     for (size_t family = 0; family < ledger->family_count; family++) {
         uint32_t parts = ledger->objects[family].parts;
-        if (name && (family == STREAM_SERVER_LOGINS || family == STREAM_SERVER_REFUSED_LOGINS))
+        if (is_shown && (family == STREAM_SERVER_LOGINS || family == STREAM_SERVER_REFUSED_LOGINS))
             continue; // see ledger_show_logins()
         for (uint32_t part = 0; ledger->objects[family].kind == kind && part < parts; part++) {
             uint32_t instance = slot * parts + part;
             snprintf(label, sizeof(label), "%s%s", name ? name : "",
-                     name ? part_label(ledger, kind, parts, part) : "");
+                     is_shown ? part_label(ledger, kind, parts, part) : "");
             stats_set_label(ledger->stats, family, instance, label);
             size_t size = ledger->families[family].type == STATS_HISTOGRAM
                               ? sizeof(struct histogram)
@@ -176,8 +180,10 @@ enum error ledger_create(uint32_t workers, const struct metric_set sets[static M
         if (slots[kind] == 0)
             continue;
         made->uses[kind] = calloc(slots[kind], sizeof(*made->uses[kind]));
-        error = made->uses[kind] ? registry_create(slots[kind] - 1, &made->registries[kind])
-                                 : ERROR_NO_MEMORY;
+        made->rounds[kind] = calloc(slots[kind], sizeof(*made->rounds[kind]));
+        error = made->uses[kind] && made->rounds[kind]
+                    ? registry_create(slots[kind] - 1, &made->registries[kind])
+                    : ERROR_NO_MEMORY;
     }
     for (uint32_t i = 0; !error && i < workers; i++)
         error = (made->recents[i] = recent_create(random_os_u64())) ? ERROR_NONE : ERROR_NO_MEMORY;
@@ -213,6 +219,7 @@ void ledger_destroy(struct ledger *ledger)
     for (uint32_t kind = 0; kind < LEDGER_ALL_KINDS; kind++) {
         registry_destroy(ledger->registries[kind]);
         free(ledger->uses[kind]);
+        free(ledger->rounds[kind]);
     }
     for (struct recent **recent = ledger->recents; *recent; recent++)
         recent_destroy(*recent);
@@ -278,6 +285,7 @@ static void give_back(struct ledger *ledger, const struct placement *placement)
             if (slot == 0 || --ledger->uses[kind][slot] > 0)
                 continue;
             label_slot(ledger, kind, slot, NULL);
+            ledger->rounds[kind][slot] = 0;
             registry_release(ledger->registries[kind], slot);
             for (struct recent **recent = ledger->recents;
                  *recent && (kind == LEDGER_ROUTE || kind == LEDGER_SERVER); recent++)
@@ -292,7 +300,7 @@ static void give_back(struct ledger *ledger, const struct placement *placement)
     }
 }
 
-void ledger_sweep(struct ledger *ledger)
+static void free_unused(struct ledger *ledger)
 {
     for (struct placement **at = &ledger->placements; *at;) {
         struct placement *placement = *at;
@@ -303,6 +311,34 @@ void ledger_sweep(struct ledger *ledger)
         *at = placement->next;
         give_back(ledger, placement);
         free_placement(placement);
+    }
+}
+
+// Shows the slots of the current placement, or hides those of another that are not among them.
+static void review_labels(struct ledger *ledger, const struct placement *placement, bool is_current)
+{
+    for (uint32_t kind = 0; kind < LEDGER_ALL_KINDS; kind++) {
+        for (uint32_t i = 0; i < placement->counts[kind]; i++) {
+            const uint32_t slot = placement->slots[kind][i];
+            uint32_t *round = &ledger->rounds[kind][slot];
+            if (slot == 0 || *round == ledger->round)
+                continue;
+            if (is_current == (*round == HIDDEN))
+                label_slot(ledger, kind, slot,
+                           is_current ? registry_identity(ledger->registries[kind], slot) : "");
+            *round = is_current ? ledger->round : HIDDEN;
+        }
+    }
+}
+
+void ledger_sweep(struct ledger *ledger, const struct placement *current)
+{
+    free_unused(ledger);
+    ledger->round++;
+    review_labels(ledger, current, true);
+    for (const struct placement *other = ledger->placements; other; other = other->next) {
+        if (other != current)
+            review_labels(ledger, other, false);
     }
 }
 
@@ -318,7 +354,7 @@ static uint32_t server_slot(const void *context, const char *backend, const char
     const struct ledger *ledger = context;
     char label[STATS_LABEL_SIZE];
     return label_server(backend, server, label)
-               ? registry_find(ledger->registries[LEDGER_SERVER], label, strlen(label))
+               ? registry_find(ledger->registries[LEDGER_SERVER], label, strlen(label) + 1)
                : 0;
 }
 
@@ -352,22 +388,38 @@ void ledger_hear_health(struct ledger *ledger, struct health_report *report)
     health_hear(&ledger->health, report, server_slot, ledger);
 }
 
-// The next slot of a kind: that of a name, which is unique within `within`, or in all.
-static enum error place(struct ledger *ledger, struct placement *placement, uint32_t kind,
-                        const char *within, const char *name)
+// A name is unique within `within`, or else within its kind.
+static void format_label(const struct ledger *ledger, uint32_t kind, const char *within,
+                         const char *name, char label[static STATS_LABEL_SIZE])
 {
     static const char *const keys[LEDGER_KINDS] = {"listener", "route", "backend",
                                                    "server",   "route", "backend"};
-    char label[STATS_LABEL_SIZE];
     if (within)
         label_server(within, name, label);
     else
-        snprintf(label, sizeof(label), "%s=\"%s\"",
+        snprintf(label, STATS_LABEL_SIZE, "%s=\"%s\"",
                  kind < LEDGER_KINDS ? keys[kind]
                                      : ledger->sets[kind - LEDGER_KIND_OF_SET(0)].object_label,
                  name);
+}
+
+bool ledger_has(const struct ledger *ledger, enum ledger_kind kind, const char *within,
+                const char *name)
+{
+    char label[STATS_LABEL_SIZE];
+    format_label(ledger, kind, within, name, label);
+    const uint32_t slot = registry_find(ledger->registries[kind], label, strlen(label) + 1);
+    return slot != 0 && ledger->rounds[kind][slot] != HIDDEN;
+}
+
+// Adds the slot of a name as the next one of its kind.
+static enum error place(struct ledger *ledger, struct placement *placement, uint32_t kind,
+                        const char *within, const char *name)
+{
+    char label[STATS_LABEL_SIZE];
+    format_label(ledger, kind, within, name, label);
     uint32_t slot;
-    enum error error = registry_acquire(ledger->registries[kind], label, strlen(label), &slot);
+    enum error error = registry_acquire(ledger->registries[kind], label, strlen(label) + 1, &slot);
     if (error)
         return error;
     placement->slots[kind][placement->counts[kind]++] = slot;
@@ -479,7 +531,7 @@ enum error ledger_replace_servers(struct ledger *ledger, struct placement *place
 enum error ledger_place(struct ledger *ledger, const struct config *config,
                         struct placement **placement, char *why)
 {
-    ledger_sweep(ledger);
+    free_unused(ledger);
     uint32_t counts[LEDGER_ALL_KINDS] = {
         config->listener_count, config->http_route_count,
         config->backend_count, [LEDGER_CACHE_ROUTE] = config->http_route_count,

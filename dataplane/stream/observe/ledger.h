@@ -89,8 +89,12 @@ enum error ledger_place_servers(struct ledger *ledger, const struct config_backe
 enum error ledger_replace_servers(struct ledger *ledger, struct placement *placement,
                                   const struct config *config, struct placement *const *servers,
                                   const uint32_t *counts, uint32_t **before);
-// Gives back the slots that no worker uses any more.
-void ledger_sweep(struct ledger *ledger);
+// Gives back the slots that no worker uses any more, and hides the metrics of all that `current`
+// lacks, even if requests still use them.
+void ledger_sweep(struct ledger *ledger, const struct placement *current);
+// Returns true if the last sweep has found this name. `within` is a server's backend, or NULL.
+bool ledger_has(const struct ledger *ledger, enum ledger_kind kind, const char *within,
+                const char *name);
 
 static inline struct placement *placement_hold(struct placement *placement)
 {

@@ -257,6 +257,7 @@ void streams_commit(struct streams *streams, struct streams_plan *plan)
     names_settle(streams->names);
     config_destroy((struct config *)(uintptr_t)streams->config);
     streams->config = config_hold(plan->config);
+    ledger_sweep(streams->ledger, streams->placement);
     streams_publish_states(streams);
     streams_publish_dates(streams);
     label_default_route(streams);
@@ -535,7 +536,7 @@ uint64_t streams_follow_servers(struct streams *streams, uint64_t now_ns)
     if (now_ns >= streams->states_due_ns) {
         streams->states_due_ns = now_ns + NANOSECONDS_PER_SECOND;
         streams_publish_states(streams);
-        ledger_sweep(streams->ledger);
+        ledger_sweep(streams->ledger, streams->placement);
     }
     return min_u64(streams->states_due_ns, streams_follow_names(streams, now_ns));
 }

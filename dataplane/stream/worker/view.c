@@ -222,6 +222,14 @@ void streams_read_recent(const struct streams *streams, enum recent_object objec
         recent_read(streams->workers[i].counters.recent, object, slot, now_ns, view);
 }
 
+static bool still_exists(const struct ledger *ledger, const struct failure *of)
+{
+    return (!of->listener || ledger_has(ledger, LEDGER_LISTENER, NULL, of->listener)) &&
+           (!of->route || ledger_has(ledger, LEDGER_ROUTE, NULL, of->route)) &&
+           (!of->backend || ledger_has(ledger, LEDGER_BACKEND, NULL, of->backend)) &&
+           (!of->server || ledger_has(ledger, LEDGER_SERVER, of->backend, of->server));
+}
+
 struct ranking_entry *streams_read_ranking(const struct streams *streams, enum recent_ranking which,
                                            size_t *count)
 {
@@ -232,6 +240,15 @@ struct ranking_entry *streams_read_ranking(const struct streams *streams, enum r
     *count = copies ? ranking_merge(entries, (size_t)streams->worker_count * RANKING_SIZE,
                                     clock_monotonic_ns())
                     : 0;
+    if (which != RECENT_FAILURES && which != RECENT_CLIENT_FAILURES)
+        return entries;
+    size_t kept = 0;
+    for (size_t i = 0; i < *count; i++) {
+        const struct failure failure = recent_failure_of(&entries[i]);
+        if (still_exists(streams->ledger, &failure))
+            memmove(&entries[kept++], &entries[i], sizeof(*entries));
+    }
+    *count = kept;
     return entries;
 }
 

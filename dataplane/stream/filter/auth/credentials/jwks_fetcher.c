@@ -288,8 +288,12 @@ static void take_next(struct jwks_fetcher *fetcher)
     pthread_mutex_lock(&fetcher->lock);
     if (fetcher->has_next) {
         for (uint32_t i = 0; i < fetcher->current.count; i++) {
-            if (!find(&fetcher->next, fetcher->current.items[i].source))
-                drop_transfer(fetcher, fetcher->current.items[i].source);
+            struct jwks_source *source = fetcher->current.items[i].source;
+            if (find(&fetcher->next, source))
+                continue;
+            drop_transfer(fetcher, source);
+            if (fetcher->socket_path)
+                jwks_file_remove(source, fetcher->socket_path);
         }
         clear(&fetcher->current);
         fetcher->current = fetcher->next;

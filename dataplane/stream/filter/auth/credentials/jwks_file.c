@@ -39,6 +39,13 @@ void jwks_file_store(const struct jwks_source *source, const char *socket_path, 
     state_store_flush(file.path);
 }
 
+void jwks_file_remove(const struct jwks_source *source, const char *socket_path)
+{
+    struct jwks_file file;
+    name_file(&file, source, socket_path);
+    state_store_write(file.path, STATE_SECRET, span_of(NULL, 0));
+}
+
 struct jwk_set *jwks_file_load(const struct jwks_source *source, const char *socket_path)
 {
     struct jwks_file file;

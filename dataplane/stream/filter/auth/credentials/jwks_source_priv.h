@@ -34,5 +34,6 @@ void jwks_source_publish(struct jwks_source *source, struct jwk_set *keys);
 
 // Stores the issuer's response.
 void jwks_file_store(const struct jwks_source *source, const char *socket_path, struct span body);
+void jwks_file_remove(const struct jwks_source *source, const char *socket_path);
 // Returns a reference to the stored keys. NULL: errno is ENOENT if there are none.
 struct jwk_set *jwks_file_load(const struct jwks_source *source, const char *socket_path);
