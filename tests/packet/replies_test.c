@@ -283,6 +283,32 @@ static void a_nat_client_on_its_servers_network_is_reported(void **state)
     assert_string_equal(ip_format(&news.address, client), "10.2.0.50");
 }
 
+static void a_hairpin_is_reported_just_before_the_clock_wraps(void **state)
+{
+    const struct way way = {"10.1.0.102", "10.2.0.50", "10.2.0.11", "10.2.0.50"};
+    rig_at(&rig, UINT32_MAX - 2000);
+    begin(&way, SYN);
+    rig_at(&rig, UINT32_MAX - 1000);
+    assert_true(client_says(&way, SYN).learned);
+    rig_at(&rig, UINT32_MAX - 100);
+    assert_false(client_says(&way, SYN).learned);
+}
+
+static void each_syn_and_its_first_reply_count_once(void **state)
+{
+    const struct counters *counters = &rig.stage.counters;
+    const uint16_t port = begin(&nat_way, SYN);
+    uint32_t slot = 1;
+    while (counters->vips[slot].flows_created == 0)
+        slot++;
+    begin(&nat_way, SYN);
+    assert_int_equal(counters->vip_nat_syns[slot], 1);
+    assert_int_equal(counters->vip_nat_replies[slot], 0);
+    for (int i = 0; i < 2; i++)
+        rig_put(&rig, BACK, member_says(&nat_way, port, SYN | ACK));
+    assert_int_equal(counters->vip_nat_replies[slot], 1);
+}
+
 int main(void)
 {
 #define RIG_TEST(name) cmocka_unit_test_setup_teardown(name, open_rig, close_rig)
@@ -292,6 +318,8 @@ int main(void)
         RIG_TEST(a_member_may_be_led_to_by_another_port),
         RIG_TEST(a_new_client_hears_nothing_of_the_last_one),
         RIG_TEST(a_nat_client_on_its_servers_network_is_reported),
+        RIG_TEST(a_hairpin_is_reported_just_before_the_clock_wraps),
+        RIG_TEST(each_syn_and_its_first_reply_count_once),
         RIG_TEST(an_error_makes_nobody_believed),
         RIG_TEST(nor_does_one_whose_flow_was_forgotten),
     };

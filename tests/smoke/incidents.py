@@ -55,7 +55,7 @@ class Origin(http_server.Handler):
             time.sleep(float(words[1]) if words[0] == "slow" else 0)
             self.respond(int(words[1]) if words[0] == "status" else 200,
                          VARIES if words[0] == "varies" else {},
-                         bytes(32 << 20) if words[0] == "large" else b"ok")
+                         bytes(32 << 20) if words[0] == "large" else self.server.body)
 
     do_POST = do_GET
 
@@ -68,11 +68,12 @@ class Scene:
         self.here = self.lab.namespace("here")
         self.authority = Authority(self.lab.path("ca"))
         self.plane = self.control = self.config = self.before = self.bad = None
+        self.control_options = []
         self.is_starved = False  # on purpose; otherwise a busy machine must raise no alert
 
     def serve(self, port, certificate=None):
         server = http_server.Server(self.here, (HOST, port), Origin, certificate)
-        server.hanging, server.statuses = threading.Semaphore(0), {}
+        server.hanging, server.statuses, server.body = threading.Semaphore(0), {}, b"ok"
         self.test.addCleanup(server.close)
         return server
 
@@ -93,6 +94,7 @@ class Scene:
         self.plane, self.here = plane, plane.namespace
         self.control = Control(plane.socket, harness.BUILD, config=plane.file)
         self.control.command[:0] = under
+        self.control.command += self.control_options
         self.test.addCleanup(harness.assert_clean_end, self.control.start(self.here))
         self.wait_for_metric("weir_cluster_has_leader", 1)
         self.wait_for_metric("weir_health_checker_missing", 0)
@@ -136,11 +138,13 @@ class Scene:
                 context.wrap_socket(plain, server_hostname="site") as client:
             client.recv(1)
 
+    def metrics(self):
+        return run(["curl", "-sSf", "--unix-socket", self.control.socket,
+                    "http://weir/metrics"]).stdout
+
     def scrape(self):
         """Returns {series: value} of the metrics that the rules read."""
-        text = run(["curl", "-sSf", "--unix-socket", self.control.socket,
-                    "http://weir/metrics"]).stdout
-        samples = (line.rsplit(" ", 1) for line in text.splitlines() if line[0] != "#")
+        samples = (line.rsplit(" ", 1) for line in self.metrics().splitlines() if line[0] != "#")
         return {series: float(value) for series, value in samples
                 if series.split("{")[0] in METRICS}
 

@@ -1,7 +1,11 @@
 """Each incident raises its alert, and the command in that alert's text names the party and the
 cause. Healthy oddities raise nothing."""
 
+import base64
+import concurrent.futures
+import contextlib
 import itertools
+import json
 import os
 import pathlib
 import re
@@ -16,17 +20,18 @@ from certificates import backdate
 from clocks import UNSET, Clock
 from cluster import Cluster, in_namespace
 from incidents import BAD, GOOD, NOBODY, Scene
-from lab import wait_until
+from lab import run, wait_until
 from members import take_vip
 from name_server import NameServer, with_resolv_conf
 from networks import OneArm, Routed, address, vip
 from plane import TAP, Plane, best_driver
 from servers import start_echo
-from streams import HOST, backend
+from streams import HOST, backend, request_once
 
 QUICK = {"slow-threshold": "50ms"}
 PATIENT = {"slow-threshold": "3s"}  # a busy machine does not take that long by itself
 TOO_LONG_S = 3.2
+ED25519_KEY = "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"  # RFC 8037 appendix A.2
 
 
 def incident(alert, output):
@@ -279,7 +284,7 @@ class Incidents(harness.LabTest):
     @incident("WeirServerDown", r"primary +s2 .*down .*refused")
     def test_a_replica_is_gone(scene):
         start_patroni(scene)[1].close()
-        scene.wait_for_metric('weir_health_server_other_role.*"s2"', 0)
+        scene.wait_for_metric("weir_health_server_other_role", 2)
 
     @incident("WeirBackendDown", r"\nprimary .*down")
     def test_no_server_is_the_primary(scene):
@@ -309,6 +314,69 @@ class Incidents(harness.LabTest):
     @incident("WeirDiscoveryStale", r"stale .*\napp: A query failed")
     def test_a_discovered_name_stops_resolving(scene):
         discover_by_dns(scene, [[HOST]]).answers = itertools.repeat(None)
+
+    @incident("WeirCertificateExpires", r"\n\S+/crl +expiring .*connections.crl-file")
+    def test_a_revocation_list_runs_out(scene):
+        path = scene.lab.path
+        pathlib.Path(path("index")).touch()
+        pathlib.Path(path("cnf")).write_text(
+            f"[own]\ndatabase = {path('index')}\ndefault_md = sha256\n", encoding="utf-8")
+        run(["openssl", "ca", "-config", path("cnf"), "-name", "own", "-cert", scene.authority.file,
+             "-keyfile", scene.authority.key, "-gencrl", "-crl_lastupdate", "20200101000000Z",
+             "-crlhours", "1", "-out", path("crl")])
+        scene.start({"connections": {"tls": "on", "ca-file": scene.authority.file,
+                                     "crl-file": path("crl")}})
+        scene.test.assertRegex(scene.ctl("doctor"), r"/crl expires on")
+
+    @incident("WeirCertificateExpires", "")
+    def test_the_certificate_of_the_api_has_expired(scene):
+        pair = expired(scene, "api")
+        scene.control_options = ["--certificate", pair["chain"], "--key", pair["key"]]
+        scene.start()
+
+    @incident("WeirKeysUnavailable", failure("weir", "request", "unknown-key", "site"))
+    def test_keys_rotate_while_they_cannot_be_fetched(scene):
+        def encode(value):
+            return base64.urlsafe_b64encode(json.dumps(value).encode()).rstrip(b"=").decode()
+
+        def status():
+            with scene.here.entered():
+                response = request_once("/", {"Authorization": f"Bearer {token}"})
+            return response.status, response.getheader("WWW-Authenticate", "").split(" ")[0]
+        claims = {"sub": "ada", "aud": "a", "exp": int(time.time()) + 3600}
+        token = f"{encode({'alg': 'EdDSA', 'kid': 'new'})}.{encode(claims)}.{'A' * 86}"
+        issuer = scene.serve(NOBODY)
+        issuer.body = json.dumps({"keys": [
+            {"kty": "OKP", "crv": "Ed25519", "kid": "old", "x": ED25519_KEY}]}).encode()
+        scene.start(route={"authentication": ["api"]}, authentication=[{"name": "api", "jwt": {
+            "jwks-url": f"http://{HOST}:{NOBODY}/keys", "audience": "a", "refresh": "1s"}}])
+        wait_until(lambda: status() == (401, "Bearer"), 30, "the keys")
+        scene.test.assertNotIn("unknown-key", scene.ctl("show", "failures"))
+        scene.wait_for_metric("weir_authentication_keys_failing", 0)
+        issuer.statuses["/keys"] = 403
+        scene.wait_for_metric("weir_authentication_keys_failing", 1)
+        scene.test.assertEqual((401, "Bearer"), status())
+
+    @incident("WeirWorkersLate", failure("host", "request", "late-turn"))
+    def test_the_workers_lack_cpu_time(scene):
+        """A signal stands in for a CPU quota. Handshakes keep the worker from sleeping."""
+        def visit():
+            with contextlib.suppress(OSError), scene.connect() as plain:
+                context.wrap_socket(plain, server_hostname="site").close()
+
+        def is_late():
+            visits = [pool.submit(visit) for _ in range(16)]
+            while concurrent.futures.wait(visits, 0.002).not_done:
+                scene.plane.process.signal(signal.SIGSTOP)
+                time.sleep(0.2)
+                scene.plane.process.signal(signal.SIGCONT)
+            return scene.scrape()['weir_stream_late_milliseconds_total{plane="stream"}'] > 4000
+        start_with_tls(scene)
+        scene.is_starved = True
+        context = ssl.create_default_context(cafile=scene.authority.file)
+        with concurrent.futures.ThreadPoolExecutor(16) as pool:
+            wait_until(lambda: is_late() and "late-turn" in scene.ctl("show", "failures"), 120,
+                       "late turns")
 
     @incident("WeirReloadFailed", r"last reload failed: .*unknown key in routes\[\].error-pages")
     def test_a_reload_fails(scene):
@@ -420,6 +488,21 @@ class Incidents(harness.LabTest):
     @incident("WeirPacketsMissed", r"\nfront .* [1-9]\d{3} ")
     def test_a_packet_worker_falls_behind_a_tap(scene):
         flood_a_paused_worker(scene, TAP)
+
+
+class Latency(harness.LabTest):
+    def test_a_listeners_own_backend_counts_as_a_route(self):
+        def counts():
+            return re.findall(r'weir_route_duration_seconds_count{route="(.*?)"} (\d+)',
+                              scene.metrics())
+        scene = Scene(self)
+        scene.start(listener={"backend": "app"}, route={"paths": ["/site"]})
+        scene.get("/", 3)
+        scene.get("/site", 2)
+        wait_until(lambda: {("(default)", "3"), ("site", "2")} <= set(counts()), 30, "latencies")
+        del scene.config["listeners"][0]["backend"]
+        scene.plane.reload(scene.config)
+        self.assertNotIn("(default)", dict(counts()))
 
 
 class Oddities(harness.LabTest):

@@ -22,6 +22,9 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 FOLDER = os.path.join(HERE, "..", "..", "..", "configs", "observability")
 RULES = os.path.join(FOLDER, "prometheus-alerts.yaml")
 RULE_TESTS = os.path.join(HERE, "fixtures", "alert_tests.yaml")
+METRICS_PAGE = os.path.join(HERE, "..", "..", "..", "docs", "reference", "metrics.md")
+# What the live node lacks. The tests of these features read the metrics.
+ABSENT = "weir_(vrrp|flow_sync|authentication|log_group|controlplane_certificate)_|_logins_"
 API, PROMETHEUS, ORIGIN, BROKER = f"{HOST}:9600", f"{HOST}:9090", 9001, f"{HOST}:9092"
 
 
@@ -47,17 +50,39 @@ def dashboard_queries():
 
 def rule_queries():
     """With `bool` and any state, a comparison has a value even if the alert does not fire."""
+    def sides(expr):
+        expr = re.sub(r"\s+unless (on|ignoring) .*", "", expr, flags=re.S)
+        if re.search(r"unless | offset |:5m]", expr):  # the last two need hours
+            return re.findall(r"weir_\w+", expr)
+        return re.split(r"\nor ", expr)
     return [re.sub(r"(?<=\s)(==|<|>) ", r"\1 bool ", side).replace('state="down"', 'state!=""')
-            for rule in rules() for side in re.split(r" unless |\nor ", rule["expr"])]
+            for rule in rules() for side in sides(rule["expr"]) if not re.search(ABSENT, side)]
+
+
+def documented():
+    """{name: description} of all metrics."""
+    with open(METRICS_PAGE, encoding="utf-8") as file:
+        return dict(re.findall(r"(?m)^\| `(weir_\w+)[^|]*\| (.*)", file.read()))
 
 
 class Observability(harness.LabTest):
     def test_promtool_accepts_the_rules_and_each_one_fires(self):
         run(["promtool", "check", "rules", RULES], timeout=120)
         run(["promtool", "test", "rules", RULE_TESTS], timeout=120)
-        fired = load(RULE_TESTS)["tests"][1]["promql_expr_test"][0]["exp_samples"]
-        self.assertCountEqual([f'{{alertname="{rule["alert"]}"}}' for rule in rules()],
-                              [sample["labels"] for sample in fired])
+        fired = {re.search(r'alertname="(\w+)"', sample["labels"])[1]
+                 for test in load(RULE_TESTS)["tests"]
+                 for sample in test["promql_expr_test"][0]["exp_samples"]}
+        self.assertCountEqual([rule["alert"] for rule in rules()], fired)
+
+    def test_every_gauge_has_a_rule_or_a_reason(self):
+        read = set(re.findall(r"weir_\w+", " ".join(rule["expr"] for rule in rules())))
+        metrics = documented()
+        self.assertEqual(set(), read - set(metrics), "the rules read these, but they do not exist")
+        unread = {name.removeprefix("weir_") for name, text in metrics.items()
+                  if name not in read and not name.endswith("_total") and "A histogram" not in text}
+        reasons = load(os.path.join(HERE, "fixtures", "gauges_without_rules.yaml"))
+        self.assertCountEqual(unread, " ".join(reasons.values()).split(),
+                              "each gauge needs a rule, or a line in gauges_without_rules.yaml")
 
     def configuration(self, network, driver):
         path = self.lab.path

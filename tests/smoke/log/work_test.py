@@ -110,7 +110,7 @@ class Work(BrokerTest):
     def gauges(self):
         return {each["name"]: each["value"]
                 for each in self.broker.ask("show", "counters")["counters"]
-                if each["name"].startswith("weir_log_group_lag")}
+                if each["name"].startswith("weir_log_group_")}
 
     def retries_then_dead_letters(self):
         self.fill("retry", "a=one", "flaky", "k=fail", "last")
@@ -341,6 +341,10 @@ class Work(BrokerTest):
         series = 'weir_log_group_lag_records{group="a%22b%5C%0A%25%C3%A9",topic="lag"}'
         wait_until(lambda: self.gauges().get(series) == 3, PATIENCE, "the gauge")
         self.assertEqual(1, self.gauges()["weir_log_group_lag_omitted_series"])
+        progress = series.replace("lag_records", "committed_records_total")
+        before = self.gauges()[progress]
+        self.here.run("kcat", "-b", BROKER, "-G", odd, "-e", "lag", timeout=PATIENCE)
+        wait_until(lambda: self.gauges()[progress] == before + 3, PATIENCE, "the progress")
         self.broker.ctl("topic", "delete", "lag")
         wait_until(lambda: series not in self.gauges(), PATIENCE, "the end of the series")
 

@@ -196,6 +196,14 @@ class Ports(harness.SharedLabTest):
         self.assertIn("has no link", self.standby.ask("show", "vrrp")["why"])
         self.assertNotIn(GATEWAY[4], addresses(self.standby.namespace))
 
+    def test_both_nodes_name_the_same_router(self):
+        """WeirVrrpSplitBrain groups the nodes by this series."""
+        def router(plane):
+            url = f"http://{self.control_plane(plane.namespace, plane).address}/metrics"
+            return wait_until(lambda: re.findall(r'weir_vrrp_router{router_id="\d+",address=.* 1',
+                                                 self.curl(plane.namespace, url)), 30, "the router")
+        self.assertEqual(*map(router, self.planes))
+
     def test_split_brain_heals(self):
         """lb1 announces last, but lb2 has the higher address and stays active."""
         lb1, lb2 = self.planes

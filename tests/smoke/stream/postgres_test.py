@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import re
 import shutil
 import signal
 import socket
@@ -101,6 +102,31 @@ class Postgres(StreamTest):
             kind, length = struct.unpack("!cI", stream.read(5))
             messages[kind] = stream.read(length - 4)
         return messages
+
+    def test_0_roles_and_logins_in_the_metrics(self):
+        def samples(name):
+            text = self.curl(self.here, f"http://{control.address}/metrics")
+            found = re.findall(rf'(?m)^weir_{name}{{backend="(\w+)",server="(\w+)".* (\d+)$', text)
+            return {(group, server): value for group, server, value in found}
+        self.start([listener("db", PLAIN, backend="primary")], [
+            role_backend(name, role, self.servers[:2], **TOLERANT)
+            for name, role in (("primary", "primary"), ("replicas", "replica"))],
+            [{"name": "reads", "postgres": {"read-only": "on"}, "backend": "replicas"}])
+        control = self.start_checks()
+        self.wait_for_up(primary="pg1", replicas="pg2")
+        wait_until(lambda: set(samples("health_server_other_role")) == {
+            ("primary", "pg2"), ("replicas", "pg1")}, 30, "the other roles")
+        self.assertEqual("5431", self.sql(WHERE))
+        self.assertEqual({}, samples("server_accepted_logins_total"))
+        self.servers[0].sql("create user nobody_fits connection limit 0 password 'secret'")
+        self.assertIn("too many", self.sql(WHERE, user="nobody_fits", password="secret"))
+        self.assertIn("password", self.sql(WHERE, user="app", password="wrong"))
+        wait_until(lambda: [*samples("server_refused_logins_total").values(),
+                            *samples("server_accepted_logins_total").values()] == ["2", "1"], 30,
+                   "the logins")
+        rows = self.front.ask("show", "failures")["failures"]
+        self.assertLessEqual({("server", "too many connections"), ("client", "wrong password")},
+                             {(row["party"], row["detail"]) for row in rows})
 
     def test_1_routes_and_shards(self):
         shards = [{"backend": name, "shard-id": number}

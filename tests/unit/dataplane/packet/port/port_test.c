@@ -2,12 +2,15 @@
 // in a namespace of the test's own.
 #include "dataplane/packet/port/port.h"
 
+#include <dlfcn.h>
+#include <errno.h>
 #include <linux/if_packet.h>
 #include <net/if.h>
 #include <rte_ether.h>
 #include <rte_malloc.h>
 #include <rte_ring.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include "tests/unit/dataplane/packet/port/fixture.h"
 
@@ -72,6 +75,42 @@ static void what_a_worker_sends_is_counted(void **state)
     assert_int_equal(counters.tx_packets, 3);
     assert_int_equal(counters.rx_packets, 3);
     assert_int_equal(counters.rx_missed, 0);
+    fixture_close(port);
+}
+
+static bool is_silent;
+static int reads;
+
+// Replaces DPDK's function, to wait as the driver of a virtual function does.
+int rte_eth_stats_get(uint16_t port_id, struct rte_eth_stats *stats)
+{
+    reads++;
+    if (!is_silent)
+        return ((__typeof__(rte_eth_stats_get) *)dlsym(RTLD_NEXT, __func__))(port_id, stats);
+    usleep(600000);
+    return -EIO;
+}
+
+static void a_silent_device_keeps_its_counters_and_is_left_alone(void **state)
+{
+    struct fixture *fixture = *state;
+    fixture->config.port_count = 0;
+    fixture_add_port(fixture, "ring", "net_ring8");
+    struct port *port = fixture_open(fixture, 0, 2);
+    assert_int_equal(port_start(port, fixture->why), ERROR_NONE);
+    struct rte_mbuf *packet = rte_pktmbuf_alloc(port->buffers);
+    assert_int_equal(rte_eth_tx_burst(port->id, 1, &packet, 1), 1);
+    assert_int_equal(rte_eth_rx_burst(port->id, 1, &packet, 1), 1);
+    rte_pktmbuf_free(packet);
+    reads = 0;
+    for (int i = 0; i < 5; i++) {
+        struct port_counters counters;
+        is_silent = i >= 2;
+        port_read_counters(port, &counters);
+        assert_int_equal(counters.tx_packets, 1);
+    }
+    is_silent = false;
+    assert_int_equal(reads, 3);
     fixture_close(port);
 }
 
@@ -453,6 +492,7 @@ int main(void)
         cmocka_unit_test_prestate(af_xdp_refuses_an_mtu_over_a_page, &fixture),
         cmocka_unit_test_prestate(descriptors_are_rounded_up_to_a_power_of_two, &fixture),
         cmocka_unit_test_prestate(a_tap_device_takes_jumbo_frames_or_says_what_it_takes, &fixture),
+        cmocka_unit_test_prestate(a_silent_device_keeps_its_counters_and_is_left_alone, &fixture),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
     port_system_stop();
