@@ -320,7 +320,7 @@ groups:
           summary: "VIP {{ $labels.vip }} fails over 10 % of its new clients."
           description: >-
             Run `weirctl show drops`. Without drops, NAT servers do not reply, or their replies
-            bypass Weir: `weirctl show pools` has each server's traffic.
+            bypass Weir: `weirctl show vips` has the replies.
       - alert: WeirLinkDown
         expr: weir_port_link_up == 0
         for: 1m
@@ -394,11 +394,11 @@ groups:
       - alert: WeirFlowSyncFailing
         expr: |
           weir_flow_sync_missing_flows > 0
-          and on (job, instance) weir_flow_sync_synchronized_peers == 0
+          and on (job, instance) weir_flow_sync_peers == 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "No peer has the flows of {{ $labels.instance }}, so a failover would end them."
+          summary: "{{ $labels.instance }} reaches no peer, so a failover would end its flows."
           description: Run `weirctl show flow-sync`.
   - name: weir-cache-and-limits
     rules:
@@ -460,7 +460,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.group }} has stopped consuming {{ $labels.topic }}."
-          description: Run `weirctl show groups`, and check the consumers.
+          description: Run `weirctl group list`, and check the consumers.
       - alert: WeirForwardingFails
         expr: weir_log_forward_failing > 0
         for: 10m

@@ -1,6 +1,4 @@
 #include "dataplane/packet/port/port.h"
-#include "base/number.h"
-#include "base/os/clock.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -16,6 +14,8 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/number.h"
+#include "base/os/clock.h"
 #include "base/os/host.h"
 #include "base/os/shortage.h"
 #include "dataplane/packet/port/port_priv.h"

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/config/edit/discover.h"
 #include "base/config/model/listeners.h"
 #include "base/os/clock.h"
 #include "dataplane/resilience/breaker.h"
@@ -222,12 +223,19 @@ void streams_read_recent(const struct streams *streams, enum recent_object objec
         recent_read(streams->workers[i].counters.recent, object, slot, now_ns, view);
 }
 
-static bool still_exists(const struct ledger *ledger, const struct failure *of)
+// A server that discovery has replaced still explains its backend's errors. A backend with a
+// fallback may be listed with that one's server.
+static bool still_exists(const struct streams *streams, const struct failure *of)
 {
-    return (!of->listener || ledger_has(ledger, LEDGER_LISTENER, NULL, of->listener)) &&
-           (!of->route || ledger_has(ledger, LEDGER_ROUTE, NULL, of->route)) &&
-           (!of->backend || ledger_has(ledger, LEDGER_BACKEND, NULL, of->backend)) &&
-           (!of->server || ledger_has(ledger, LEDGER_SERVER, of->backend, of->server));
+    const struct ledger *ledger = streams->ledger;
+    if ((of->listener && !ledger_has(ledger, LEDGER_LISTENER, NULL, of->listener)) ||
+        (of->route && !ledger_has(ledger, LEDGER_ROUTE, NULL, of->route)))
+        return false;
+    if (!of->backend || (of->server ? ledger_has(ledger, LEDGER_SERVER, of->backend, of->server)
+                                    : ledger_has(ledger, LEDGER_BACKEND, NULL, of->backend)))
+        return true;
+    const struct config_backend *backend = config_find_backend(streams->config, of->backend);
+    return backend && (config_discovers(&backend->discover) || backend->fallback != CONFIG_NONE);
 }
 
 struct ranking_entry *streams_read_ranking(const struct streams *streams, enum recent_ranking which,
@@ -245,7 +253,7 @@ struct ranking_entry *streams_read_ranking(const struct streams *streams, enum r
     size_t kept = 0;
     for (size_t i = 0; i < *count; i++) {
         const struct failure failure = recent_failure_of(&entries[i]);
-        if (still_exists(streams->ledger, &failure))
+        if (still_exists(streams, &failure))
             memmove(&entries[kept++], &entries[i], sizeof(*entries));
     }
     *count = kept;

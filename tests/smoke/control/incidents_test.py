@@ -321,11 +321,17 @@ class Incidents(harness.LabTest):
         pathlib.Path(path("index")).touch()
         pathlib.Path(path("cnf")).write_text(
             f"[own]\ndatabase = {path('index')}\ndefault_md = sha256\n", encoding="utf-8")
-        run(["openssl", "ca", "-config", path("cnf"), "-name", "own", "-cert", scene.authority.file,
-             "-keyfile", scene.authority.key, "-gencrl", "-crl_lastupdate", "20200101000000Z",
-             "-crlhours", "1", "-out", path("crl")])
+
+        def issue(hours):
+            run(["openssl", "ca", "-config", path("cnf"), "-name", "own", "-gencrl", "-cert",
+                 scene.authority.file, "-keyfile", scene.authority.key, "-out", path("crl"),
+                 "-crl_lastupdate", "20200101000000Z", "-crlhours", str(hours)])
+        issue(999)
         scene.start({"connections": {"tls": "on", "ca-file": scene.authority.file,
                                      "crl-file": path("crl")}})
+        scene.test.assertEqual(set(), scene.alerts())
+        issue(1)
+        scene.plane.reload()
         scene.test.assertRegex(scene.ctl("doctor"), r"/crl expires on")
 
     @incident("WeirCertificateExpires", "")

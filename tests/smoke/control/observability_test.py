@@ -84,6 +84,12 @@ class Observability(harness.LabTest):
         self.assertCountEqual(unread, " ".join(reasons.values()).split(),
                               "each gauge needs a rule, or a line in gauges_without_rules.yaml")
 
+    def test_the_commands_in_the_alerts_exist(self):
+        texts = " ".join(rule["annotations"]["description"] for rule in rules())
+        weirctl = os.path.join(harness.BUILD, "controlplane/cli/weirctl")
+        for command in set(re.findall("`weirctl (.*?)`", texts)):
+            run([weirctl, *command.split(), "--help"])
+
     def configuration(self, network, driver):
         path = self.lab.path
         config = network.configuration(driver)

@@ -58,9 +58,11 @@ static json_t *query_expiry(struct ipc_client *client)
         for (uint32_t i = 0; found && i < stats_reader_family(reader, family).capacity; i++) {
             char label[STATS_LABEL_SIZE], name[STATS_LABEL_SIZE];
             if (stats_reader_label(reader, family, i, label) &&
-                sscanf(label, "certificate=\"%255[^\"]", name) == 1)
-                json_object_set_new(expiry, name,
-                                    json_integer((json_int_t)stats_reader_sum(reader, family, i)));
+                sscanf(label, "certificate=\"%255[^\"]", name) == 1) {
+                const json_int_t date = (json_int_t)stats_reader_sum(reader, family, i);
+                if (date > get_integer(expiry, name)) // one file may have a CA and its list
+                    json_object_set_new(expiry, name, json_integer(date));
+            }
         }
         stats_reader_close(reader);
     }
