@@ -474,7 +474,7 @@ class Incidents(harness.LabTest):
     def test_a_vip_has_no_server(scene):
         network = start_packet_plane(scene, best_driver())
         for pool in scene.plane.ask("show", "pools")["pools"]:
-            scene.plane.ctl("drain", pool["name"], "s1", "--local", "--force")
+            scene.plane.ctl("drain", pool["name"], "s1", "--local")
         connect_to_vip(scene, network)
 
     @incident("WeirVipFailing", "")
