@@ -75,8 +75,9 @@ class Removed(harness.LabTest):
         added["listeners"].append({"name": "extra", "address": f"{HOST}:{SECURE}",
                                    "tls": {"certificates": ["extra"]}})
         added["routes"][:0] = [
-            {"name": "extra", "paths": ["/socket", "/status/500"], "backend": "extra", "cache": "on",
-             "rate-limits": ["extra"], "response-headers": [{"name": "a", "value": "{map:extra}"}]},
+            {"name": "extra", "paths": ["/socket", "/status/500"], "backend": "extra",
+             "cache": "on", "rate-limits": ["extra"],
+             "response-headers": [{"name": "a", "value": "{map:extra}"}]},
             {"name": "extra-guarded", "paths": ["/guarded"], "backend": "extra-h2",
              "authentication": ["extra"], "waiting-room": "extra"}]
         added["log"] |= {
