@@ -93,13 +93,14 @@ groups:
           summary: "Server {{ $labels.server }}{{ $labels.member }} is down."
           description: Run `weirctl show health`.
       # A deployment changes a server's state three or four times. The shorter window ends the alert
-      # soon after the server has settled, and ignores a single burst.
+      # soon after the server has settled, and ignores a single burst. Drains alone do not count.
       - alert: WeirServerFlapping
         expr: |
           (increase(weir_server_state_changes_total[30m]) > 9.5
-            and increase(weir_server_state_changes_total[10m]) > 0)
-          or (increase(weir_member_state_changes_total[30m]) > 9.5
-            and increase(weir_member_state_changes_total[10m]) > 0)
+              and increase(weir_server_state_changes_total[10m]) > 0
+            or increase(weir_member_state_changes_total[30m]) > 9.5
+              and increase(weir_member_state_changes_total[10m]) > 0)
+          and ignoring (address) changes(weir_health_server_up[30m]) > 1
         for: 15m
         labels: {severity: warning}
         annotations:
