@@ -608,7 +608,7 @@ class Oddities(harness.LabTest):
         scene.config["backends"][1]["servers"].pop(0)
         scene.plane.reload(scene.config)
         scene.get("/", 20)
-        scene.wait_for_metric('weir_server_state.*"app"', 1)
+        scene.wait_for_metric('weir_server_state{.*"app"', 1)
         return False
 
     @oddity
