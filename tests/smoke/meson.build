@@ -11,6 +11,7 @@ gate = {
   'change/busy_node': [150, 'dataplane/daemon/upgrade dataplane/daemon/state dataplane/daemon/services.c dataplane/stream/worker'],
   'faults/fault_sweep': [60, 'base/os base/ring base/transport base/ipc tests/smoke/inject_faults.c'],
   'reload/keys': [40, 'base/config dataplane/daemon/config dataplane/stream/worker'],
+  'reload/removed': [15, 'dataplane/stream/observe dataplane/stream/worker dataplane/packet/worker'],
   'control/incidents': [130, 'configs/observability dataplane/stream/observe dataplane/stream/upstream dataplane/daemon/control dataplane/packet/port'],
   'control/cluster_setup': [130, 'controlplane/cli/commands/cluster controlplane/daemon/offline'],
   'stream/waf_differential': [100, 'dataplane/stream/filter/waf'],

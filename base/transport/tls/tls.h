@@ -6,6 +6,7 @@
 // contents. Sessions are resumed by tickets, whose keys the whole process shares.
 #pragma once
 
+#include "base/config/files.h"
 #include "base/config/model/model.h"
 #include "base/transport/transport.h"
 
@@ -39,6 +40,10 @@ const char *tls_certificate_name(const struct tls_certificate *certificate, uint
 // Reads the validity of a PEM file without its key. A chain is valid while all of its certificates
 // are, a CA bundle while any is. Returns why the file cannot be read (static storage), or NULL.
 const char *tls_file_validity(const char *path, bool is_bundle, struct tls_validity *validity);
+// The same for any file with dates. Revocation lists end with the first of them, or with
+// `not_after` 0 if none has a next update.
+const char *tls_file_dates(const char *path, enum config_file_dates kind,
+                           struct tls_validity *validity);
 
 // Returns why a file of CA certificates cannot be used (static storage), or NULL if it can.
 const char *tls_ca_file_fault(const char *path);

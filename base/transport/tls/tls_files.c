@@ -369,9 +369,9 @@ static const char *parse_trust(const struct pem *pem, struct tls_trust *trust)
 }
 
 // Adds the revocation lists of a file to `store`, and removes their CAs from `unlisted`. Either may
-// be NULL.
+// be NULL. `first` starts as zeros, and gets the dates of the list that ends first.
 static const char *parse_crls(const struct pem *pem, X509_STORE *store, STACK_OF(X509) * unlisted,
-                              bool *has_expired)
+                              struct tls_validity *first)
 {
     BIO *bio = BIO_new_mem_buf(pem->bytes, (int)pem->size);
     X509_CRL *crl;
@@ -380,7 +380,9 @@ static const char *parse_crls(const struct pem *pem, X509_STORE *store, STACK_OF
     for (bool good = bio; good && (crl = PEM_read_bio_X509_CRL(bio, NULL, on_passphrase, NULL));
          count++) {
         const ASN1_TIME *next_update = X509_CRL_get0_nextUpdate(crl);
-        *has_expired |= next_update && X509_cmp_current_time(next_update) < 0;
+        if (next_update && (!first->not_after || seconds_of(next_update) < first->not_after))
+            *first = (struct tls_validity){seconds_of(X509_CRL_get0_lastUpdate(crl)),
+                                           seconds_of(next_update)};
         for (int i = sk_X509_num(unlisted) - 1; i >= 0; i--) {
             if (X509_NAME_cmp(X509_get_subject_name(sk_X509_value(unlisted, i)),
                               X509_CRL_get_issuer(crl)) == 0)
@@ -403,7 +405,7 @@ static const char *add_crls(const struct pem *pem, struct tls_trust *trust)
     for (size_t i = 0; i < sizeof(trust->crl_digest); i++)
         trust->fingerprint[i] ^= trust->crl_digest[i];
     X509_STORE_set_flags(trust->store, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
-    return parse_crls(pem, trust->store, NULL, &(bool){false});
+    return parse_crls(pem, trust->store, NULL, &(struct tls_validity){0});
 }
 
 static void trust_destroy(struct tls_trust *trust)
@@ -499,10 +501,19 @@ const char *tls_ca_file_fault(const char *path)
 
 const char *tls_crl_file_fault(const char *path)
 {
+    return tls_file_dates(path, CONFIG_DATES_CRL, &(struct tls_validity){0});
+}
+
+const char *tls_file_dates(const char *path, enum config_file_dates kind,
+                           struct tls_validity *validity)
+{
+    *validity = (struct tls_validity){0};
+    if (kind != CONFIG_DATES_CRL)
+        return tls_file_validity(path, kind == CONFIG_DATES_CA, validity);
     struct pem pem = {.bytes = NULL};
     const char *reason = pem_read(path, &pem);
     if (!reason)
-        reason = parse_crls(&pem, NULL, NULL, &(bool){false});
+        reason = parse_crls(&pem, NULL, NULL, validity);
     pem_fini(&pem);
     return reason;
 }
@@ -514,9 +525,11 @@ struct tls_crl_gaps tls_crl_find_gaps(const char *path, const char *ca_path)
     STACK_OF(X509) *unlisted = sk_X509_new_null();
     if (unlisted && ca_path && !pem_read(ca_path, &cas))
         parse_certificates(&cas, unlisted);
-    if (!pem_read(path, &crls) && !parse_crls(&crls, NULL, unlisted, &gaps.has_expired) &&
+    struct tls_validity first = {0};
+    if (!pem_read(path, &crls) && !parse_crls(&crls, NULL, unlisted, &first) &&
         sk_X509_num(unlisted) > 0)
         tls_format_subject(sk_X509_value(unlisted, 0), gaps.unlisted, sizeof(gaps.unlisted));
+    gaps.has_expired = first.not_after && first.not_after <= time(NULL);
     sk_X509_pop_free(unlisted, X509_free);
     pem_fini(&cas);
     pem_fini(&crls);

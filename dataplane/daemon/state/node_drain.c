@@ -106,13 +106,10 @@ static uint64_t total_of(const struct stats_reader *stats, const char *name)
     if (!stats)
         return 0;
     size_t family = family_named(stats, name);
-    uint32_t used = stats_reader_labels_used(stats, family);
     uint64_t total = 0;
-    for (uint32_t i = 0; i < used; i++) {
-        char labels[STATS_LABEL_SIZE];
-        if (stats_reader_label(stats, family, i, labels))
-            total += stats_reader_sum(stats, family, i);
-    }
+    // A removed VIP has no label, but may still have flows.
+    for (uint32_t i = 0; i < stats_reader_family(stats, family).capacity; i++)
+        total += stats_reader_sum(stats, family, i);
     return total;
 }
 

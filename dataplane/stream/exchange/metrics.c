@@ -1,6 +1,7 @@
 // Counters and latencies of requests.
 #include "dataplane/stream/exchange/exchange_priv.h"
 #include "dataplane/stream/observe/recent.h"
+#include "dataplane/stream/upstream/party.h"
 
 // Returns true if the client has waited too long for Weir or a server, with or without a response.
 // The upload does not count.
@@ -91,17 +92,30 @@ void exchange_count(struct exchange *exchange)
         exchange->stream.delay = (uint8_t)find_delay(&exchange->stream);
     if (exchange->stream.refusal || exchange->stream.delay)
         exchange_record_failure(exchange);
-    if (!exchange->stream.is_fragment)
+    if (!exchange->stream.is_fragment) {
         rank_request(&exchange->stream, now_ns);
+        count_listener_outcome(counters, listener, times->whole_ns != 0);
+    }
     transport_note_server_time(exchange->stream.env->transport,
                                elapsed_ns(exchange->stream.server_times.asked_ns,
                                           exchange->stream.server_times.answered_ns));
     const struct config_http_route *route = exchange->stream.route;
+    uint32_t slot = route ? placement->slots[LEDGER_ROUTE][route->index] : 0;
+    if (class == 5) {
+        enum party party = error_party(exchange->stream.attempt, exchange->stream.refusal);
+        stats_add(&counters->listener_errors[listener][party], !exchange->stream.is_fragment);
+        stats_add(&counters->route_errors[slot][party], 1);
+    }
+    if (route || exchange->stream.backend) {
+        count_latency(counters, RECENT_ROUTE, slot, RECENT_FIRST_BYTE,
+                      elapsed_ns(times->began_ns, responded_ns), now_ns);
+        count_latency(counters, RECENT_ROUTE, slot, RECENT_WHOLE,
+                      elapsed_ns(times->began_ns, now_ns), now_ns);
+    }
     if (!route) {
         stats_add(&counters->listeners[listener].slow, was_slow);
         return;
     }
-    uint32_t slot = placement->slots[LEDGER_ROUTE][route->index];
     stats_add(&counters->route_requests[slot][class], 1);
     if (exchange->stream.cache != CACHE_RESULT_NONE) {
         uint32_t cached = placement->slots[LEDGER_CACHE_ROUTE][route->index];
@@ -111,8 +125,4 @@ void exchange_count(struct exchange *exchange)
     }
     if (was_slow)
         stats_add(&counters->route_slow[slot], 1);
-    count_latency(counters, RECENT_ROUTE, slot, RECENT_FIRST_BYTE,
-                  elapsed_ns(times->began_ns, responded_ns), now_ns);
-    count_latency(counters, RECENT_ROUTE, slot, RECENT_WHOLE, elapsed_ns(times->began_ns, now_ns),
-                  now_ns);
 }
