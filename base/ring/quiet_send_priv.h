@@ -6,7 +6,7 @@
 
 #include <liburing.h>
 
-#include "base/ring/ring.h"
+#include "base/ring/quiet_send.h"
 
 struct quiet_sends {
     struct quiet_send {

@@ -27,6 +27,11 @@
 #define SUBMIT_RETRY_MS 10
 #define GAP_NS          (5 * NANOSECONDS_PER_MILLISECOND)
 
+#ifndef IORING_FEAT_NO_IOWAIT // Linux 6.15
+#define IORING_FEAT_NO_IOWAIT  (1U << 17)
+#define IORING_ENTER_NO_IOWAIT (1U << 7)
+#endif
+
 // The kernel takes no more in one piece.
 #define PIN_PIECE (1ull << 30)
 #define PINS_MAX  256u
@@ -44,7 +49,8 @@ struct ring_buffers {
 
 struct ring {
     struct io_uring uring;
-    uint64_t *now_ns; // the user's clock, or NULL
+    uint64_t *now_ns;    // the user's clock, or NULL
+    uint32_t wait_flags; // for io_uring_enter()
     int wake_fd;
     uint64_t wakes; // what a read of it gives
     struct ring_operation woken;
@@ -146,7 +152,11 @@ enum error ring_create(const struct ring_options *options, struct ring **ring, c
         result = -errno;
         goto exit_ring;
     }
-    io_uring_register_ring_fd(&made->uring); // saves a look-up a turn; else all goes as well
+    made->wait_flags = IORING_ENTER_GETEVENTS | IORING_ENTER_EXT_ARG;
+    if (io_uring_register_ring_fd(&made->uring) == 1) // saves a look-up a turn
+        made->wait_flags |= IORING_ENTER_REGISTERED_RING;
+    if (options->serves_network && made->uring.features & IORING_FEAT_NO_IOWAIT)
+        made->wait_flags |= IORING_ENTER_NO_IOWAIT;
     made->woken.done = woken;
     listen_for_wakes(made);
     *ring = made;
@@ -210,16 +220,23 @@ static uint32_t call_back(struct ring *ring)
     return confirmed + count;
 }
 
+// Enters the kernel by itself, because liburing 2.3 cannot pass IORING_ENTER_NO_IOWAIT.
 uint32_t ring_gather(struct ring *ring, uint32_t count, uint64_t wait_ns)
 {
-    struct io_uring_cqe *first;
-    struct __kernel_timespec wait = {
+    struct io_uring *uring = &ring->uring;
+    const struct __kernel_timespec wait = {
         .tv_sec = (int64_t)(wait_ns / NANOSECONDS_PER_SECOND),
         .tv_nsec = (int64_t)(wait_ns % NANOSECONDS_PER_SECOND),
     };
-    int result = io_uring_submit_and_wait_timeout(&ring->uring, &first, count,
-                                                  wait_ns == UINT64_MAX ? NULL : &wait, NULL);
-    finish_submitting(ring, result);
+    struct io_uring_getevents_arg argument = {.ts = wait_ns == UINT64_MAX ? 0 : (uintptr_t)&wait};
+    const uint32_t queued = io_uring_sq_ready(uring);
+    uring->sq.sqe_head = uring->sq.sqe_tail;
+    io_uring_smp_store_release(uring->sq.ktail, uring->sq.sqe_tail);
+    if (queued > 0 || io_uring_cq_ready(uring) < count) {
+        int result = io_uring_enter2((unsigned)uring->enter_ring_fd, queued, count,
+                                     ring->wait_flags, (void *)&argument, sizeof(argument));
+        finish_submitting(ring, result);
+    }
     return call_back(ring);
 }
 

@@ -20,7 +20,6 @@ struct ring;
 struct statx;
 
 #define RING_WHY_SIZE        256
-#define RING_QUIET_MAX       8U
 #define RING_PAUSE_DOUBLINGS 7U // at most
 
 // Bits of a call back's `flags`; the number of a provided buffer is above them.
@@ -36,6 +35,7 @@ struct ring_options {
     uint32_t submissions; // that a turn can start at once; more take another system call
     uint32_t completions; // that may wait to be seen; no fewer
     uint64_t *now_ns;     // set when a turn has waited, before it calls anybody; NULL: nobody asks
+    bool serves_network;  // its waits count as idle time, and not as iowait
 };
 
 // ERROR_UNSUPPORTED where the kernel is too old, ERROR_PERMISSION where something forbids
@@ -112,18 +112,13 @@ enum ring_receive_mode {
 void ring_receive(struct ring *ring, int fd, struct ring_buffers *buffers,
                   enum ring_receive_mode mode, struct ring_operation *operation);
 
-// Sends all of it, or fails: `result` is below the size only where the peer is gone. Memory is the
-// kernel's until then; the array of pieces itself until the next turn ends.
+// Tries to send all of it. `result` is below the size, or -EAGAIN, if the peer is gone or the
+// kernel has given up waiting for space. Memory is the kernel's until then; the array of pieces
+// itself until the next turn ends.
 void ring_send(struct ring *ring, int fd, const void *data, size_t size,
                struct ring_operation *operation);
 void ring_send_pieces(struct ring *ring, int fd, const struct msghdr *message,
                       struct ring_operation *operation);
-
-// Sends what the socket takes at once. A short send or an error, such as -EAGAIN, ends a wait.
-// Success does not, and is called back when the next turn has waited. At most RING_QUIET_MAX of
-// these may be in flight.
-void ring_send_quietly(struct ring *ring, int fd, const void *data, uint32_t size,
-                       struct ring_operation *operation);
 
 // Sends pieces without a copy. If the call back has RING_MORE, the memory stays the kernel's until
 // a second one, the notification. Its `result` is not 0 if the kernel has copied after all.

@@ -31,7 +31,8 @@ static struct ring_options size_ring(const struct transport_options *options)
 {
     // A connection receives, sends and ends something, all at once at the worst.
     struct ring_options ring = {.submissions = SUBMISSIONS,
-                                .completions = options->connections * 3 + SUBMISSIONS};
+                                .completions = options->connections * 3 + SUBMISSIONS,
+                                .serves_network = true};
     // A completion takes 16 bytes, and each eight of them get a submission of 68.
     uint64_t fitting = options->ring_bytes > 0 ? options->ring_bytes / 32 : UINT64_MAX;
     if (fitting >= ring.completions + 4 * SUBMISSIONS)

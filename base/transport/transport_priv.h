@@ -3,6 +3,7 @@
 
 #include "base/containers/pool.h"
 #include "base/os/clock.h"
+#include "base/ring/quiet_send.h"
 #include "base/transport/accept/descriptor_queue.h"
 #include "base/transport/socket/splice.h"
 #include "base/transport/task.h"

@@ -126,7 +126,7 @@ static void replace_result(struct ring_operation *operation, int error)
 
 // Returns true if entries wait, because only then does io_uring_enter() allocate. It also diverts
 // the completions: a caller may set `done` after it has queued the operation.
-static bool submits(const struct io_uring *uring)
+static bool submits(unsigned entries)
 {
     for (struct pending *entry = pending; entry < pending + PENDING_MAX; entry++) {
         if (entry->operation && !entry->done) {
@@ -134,7 +134,7 @@ static bool submits(const struct io_uring *uring)
             entry->operation->done = complete_with_error;
         }
     }
-    return io_uring_sq_ready(uring) > 0;
+    return entries > 0;
 }
 
 // The linker prescribes the names. All arguments and results are integers or pointers, so one
@@ -153,11 +153,11 @@ static bool submits(const struct io_uring *uring)
         return __real_##name(a, b, c, d, e, f, g);                                             \
     }
 
-#define WRAP_IF(name, errors, is_viable) DEFINE(name, is_viable, errno = error; return -1)
-#define WRAP(name, errors)               WRAP_IF(name, errors, true)
-#define WRAP_NULL(name, errors)          DEFINE(name, true, errno = error; return 0)
-#define WRAP_CODE(name, errors, sign)    DEFINE(name, true, return sign error)
-#define WRAP_SUBMIT(name, errors)        DEFINE(name, submits((struct io_uring *)a), return -error)
+#define WRAP_IF(name, errors, is_viable)   DEFINE(name, is_viable, errno = error; return -1)
+#define WRAP(name, errors)                 WRAP_IF(name, errors, true)
+#define WRAP_NULL(name, errors)            DEFINE(name, true, errno = error; return 0)
+#define WRAP_CODE(name, errors, sign)      DEFINE(name, true, return sign error)
+#define WRAP_SUBMIT(name, errors, entries) DEFINE(name, submits(entries), return -error)
 // The kernel gets an invalid argument, so the operation has no effect and completes as usual.
 #define WRAP_RING(name, errors, operation, spoil) \
     DEFINE(name, true, replace_result((struct ring_operation *)operation, error); spoil)
@@ -262,9 +262,9 @@ WRAP_CODE(io_uring_queue_init_params, "EMFILE ENOMEM", -)
 WRAP_CODE(io_uring_register, "ENOMEM", -)
 WRAP_CODE(io_uring_register_buf_ring, "ENOMEM", -)
 WRAP_CODE(io_uring_register_buffers, "ENOMEM", -)
-WRAP_SUBMIT(io_uring_submit, "EAGAIN")
-WRAP_SUBMIT(io_uring_submit_and_get_events, "EAGAIN")
-WRAP_SUBMIT(io_uring_submit_and_wait_timeout, "EAGAIN")
+WRAP_SUBMIT(io_uring_submit, "EAGAIN", io_uring_sq_ready((void *)a))
+WRAP_SUBMIT(io_uring_submit_and_get_events, "EAGAIN", io_uring_sq_ready((void *)a))
+WRAP_SUBMIT(io_uring_enter2, "EAGAIN", (unsigned)b)
 
 // Ring operations
 WRAP_TRACKED(file_call_track, "ECANCELED")

@@ -2,15 +2,19 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/io_uring.h>
 #include <poll.h>
 #include <pthread.h>
+#include <stdlib.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/number.h"
 #include "base/os/clock.h"
+#include "base/ring/quiet_send.h"
 #include "tests/test.h"
 
 #define LONG_NS (10ull * NANOSECONDS_PER_SECOND)
@@ -259,6 +263,52 @@ static void a_standing_timer_never_makes_a_wait_longer(void **state)
     ring_destroy(ring);
 }
 
+struct sleeper {
+    struct ring *ring;
+    _Atomic unsigned long flags; // of its io_uring_enter(); 0: not seen yet
+};
+
+// Reads the system call in which the main thread sleeps: its number, and then its arguments.
+static void *note_flags_and_wake(void *argument)
+{
+    struct sleeper *sleeper = argument;
+    while (!sleeper->flags) {
+        char line[256] = "", *at = line;
+        const int fd = open("/proc/self/syscall", O_RDONLY);
+        const bool waits =
+            read(fd, line, sizeof(line) - 1) > 0 && strtol(at, &at, 0) == SYS_io_uring_enter;
+        close(fd);
+        for (int i = 0; waits && i < 3; i++)
+            strtoul(at, &at, 0);
+        sleeper->flags = waits ? strtoul(at, NULL, 0) : 0;
+    }
+    ring_wake(sleeper->ring);
+    return NULL;
+}
+
+static void only_a_ring_for_a_disk_counts_as_iowait(void **state)
+{
+    const uint32_t feature_no_iowait = 1U << 17, enter_no_iowait = 1U << 7;
+    struct io_uring_params kernel = {0};
+    close((int)syscall(SYS_io_uring_setup, 1, &kernel));
+    for (int serves_network = 0; serves_network < 2; serves_network++) {
+        const struct ring_options options = {
+            .submissions = 8, .completions = 16, .serves_network = serves_network};
+        char errbuf[RING_WHY_SIZE];
+        struct sleeper sleeper = {0};
+        pthread_t thread;
+        assert_int_equal(ring_create(&options, &sleeper.ring, errbuf), ERROR_NONE);
+        assert_int_equal(pthread_create(&thread, NULL, note_flags_and_wake, &sleeper), 0);
+        while (!sleeper.flags)
+            ring_turn(sleeper.ring, LONG_NS);
+        pthread_join(thread, NULL);
+        assert_int_equal(sleeper.flags & enter_no_iowait,
+                         serves_network && kernel.features & feature_no_iowait ? enter_no_iowait
+                                                                               : 0);
+        ring_destroy(sleeper.ring);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -267,6 +317,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_quiet_send_that_fails_is_no_success_in_an_overflow,
                                         set_up, tear_down),
         cmocka_unit_test(a_standing_timer_never_makes_a_wait_longer),
+        cmocka_unit_test(only_a_ring_for_a_disk_counts_as_iowait),
         cmocka_unit_test_setup_teardown(a_turn_ends_with_the_first, set_up, tear_down),
         cmocka_unit_test_setup_teardown(gathering_waits_for_as_many_as_it_is_told, set_up,
                                         tear_down),
