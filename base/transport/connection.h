@@ -60,6 +60,8 @@ struct connection_user {
     void (*failed)(struct connection *connection, enum connection_fault fault);
     // The time of connection_expire() has come.
     void (*expired)(struct connection *connection);
+    // Only for a layer such as TLS. Returns the connection that it provides over this one.
+    struct connection *(*above)(struct connection *connection);
 };
 
 struct connection_ops {
@@ -69,7 +71,9 @@ struct connection_ops {
     void (*close)(struct connection *connection, bool at_once);
     bool (*progresses)(struct connection *connection);
     uint32_t (*window)(struct connection *connection, uint32_t wanted);
-    uint32_t (*unacknowledged)(struct connection *connection);
+    uint32_t (*unacknowledged)(struct connection *connection); // optional
+    // Only for a layer such as TLS. Returns the connection that carries this one.
+    struct connection *(*below)(const struct connection *connection);
 };
 
 // Belongs to a deadline for a server. See transport_extend().
@@ -136,10 +140,11 @@ static inline uint32_t connection_window(struct connection *connection, uint32_t
 }
 
 // Returns about how many of the bytes that were given have not reached the peer. Costs a system
-// call. Only for sockets and TLS.
+// call. A stream of HTTP/2 knows only its own queue.
 static inline uint32_t connection_unacknowledged(struct connection *connection)
 {
-    return connection->ops->unacknowledged(connection);
+    return connection->ops->unacknowledged ? connection->ops->unacknowledged(connection)
+                                           : connection->queued_bytes;
 }
 
 // Returns the lowest round-trip time that TCP has seen, or 0. Costs a system call. Only for sockets
@@ -147,7 +152,7 @@ static inline uint32_t connection_unacknowledged(struct connection *connection)
 uint32_t connection_round_trip_us(struct connection *connection);
 
 // Returns true if the kernel has given the connection up, as after a reset. Costs a system call.
-// Only for sockets and TLS.
+// It is always false for a stream of HTTP/2.
 bool connection_has_ended(struct connection *connection);
 
 // Whether the user wants what comes. At first it does not.

@@ -1,5 +1,8 @@
 transport_lib = static_library('transport',
+  'deadline.c',
+  'failure.c',
   'fault.c',
+  'loop.c',
   'transport.c',
   'accept/descriptor_queue.c',
   'accept/listener.c',

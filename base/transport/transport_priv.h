@@ -56,8 +56,9 @@ struct transport {
     struct transport_task *delayed;    // by transport_soon(); borrowed
     struct splicer splicer;
     struct handshake_queue handshakes;
-    uint64_t room_check_ns; // of the next look at the room for its listeners
-    struct timer renewal;   // of the accepts
+    bool has_freed_connection; // since listeners_turn()
+    uint64_t room_check_ns;    // of the next look at the room for its listeners
+    struct timer renewal;      // of the accepts
     struct transport_counters counters;
     uint64_t measured_ns; // since when `happened` counts
     uint32_t happened;
@@ -70,16 +71,27 @@ struct transport {
     uint8_t copied_bytes[RING_QUIET_MAX][SEND_COPY_SIZE]; // resident only as far as it was used
 };
 
-// A connection on a socket, which is its own from now on; NULL: no room, and the socket is as it
-// was.
-struct connection *socket_connection_create(struct transport *transport, int fd);
+// The layers follow from the top. Only loop.c calls them all. Each calls only those after it, and
+// reports upwards by a result or a callback.
 
-// Whether a socket's connection has nothing to hear: neither here nor in the kernel.
-bool socket_is_silent(const struct connection *connection);
+// Accepting
+
+// Adapts the accepts to the room that is left, and to transports_share_sockets().
+void listeners_turn(struct transport *transport);
+void listeners_destroy(struct transport *transport);
+void transport_serve_waiters(struct transport *transport);
+
+// TLS connections
 
 size_t tls_connection_size(void);
 void tls_connections_destroy(struct transport *transport); // what OpenSSL has of them
 
+// Sockets
+
+// Creates the pools for this many connections.
+enum error sockets_init(struct transport *transport, uint32_t count);
+// Closes their sockets. The ring is gone.
+void sockets_destroy(struct transport *transport);
 // Looks after those that wait.
 void sockets_turn(struct transport *transport);
 // Calls `sent` for the quiet sends of this iteration.
@@ -89,21 +101,16 @@ bool sockets_need_results(const struct transport *transport);
 // The last thing in a turn: those that had to hear first may send.
 void sockets_ask(struct transport *transport);
 
+// A connection on a socket, which is its own from now on; NULL: no room, and the socket is as it
+// was.
+struct connection *socket_connection_create(struct transport *transport, int fd);
+// Whether a socket's connection has nothing to hear: neither here nor in the kernel.
+bool socket_is_silent(const struct connection *connection);
+
+// transport.c
+
 // Call it after the number of connections has changed.
 void transport_update_account(struct transport *transport);
-void transport_serve_waiters(struct transport *transport);
-
-// Adapts the accepts to the room that is left, and to transports_share_sockets().
-void listeners_turn(struct transport *transport);
-// There is room for a connection again.
-void listeners_resume(struct transport *transport);
-
-// Creates the pools for this many connections.
-enum error sockets_init(struct transport *transport, uint32_t count);
-
 // Runs the tasks that are scheduled. No user may be in a callback.
 void transport_run_tasks(struct transport *transport);
-
-// Closes their sockets. The ring is gone.
-void sockets_destroy(struct transport *transport);
-void listeners_destroy(struct transport *transport);
+void tasks_run(struct transport_task **list);

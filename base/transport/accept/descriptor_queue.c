@@ -2,20 +2,12 @@
 
 #include "base/log.h"
 #include "base/transport/socket/socket_priv.h"
-#include "base/transport/tls/tls_connection_priv.h"
-
-// With a discount of 3/16, settled connections alone stop just short of DESCRIPTORS_WORK.
-void transport_update_account(struct transport *transport)
-{
-    descriptor_account_set(&transport->descriptors, transport->connections.used + transport->files,
-                           transport->idle_connections + (transport->settled * 3 / 16));
-}
 
 void connection_settle(struct connection *connection)
 {
-    if (connection->ops != &socket_ops && connection->ops != &tls_ops)
+    struct socket_connection *self = socket_find(connection);
+    if (!self)
         return;
-    struct socket_connection *self = socket_below(connection);
     self->transport->settled += !self->is_settled;
     self->is_settled = true;
 }
@@ -23,11 +15,6 @@ void connection_settle(struct connection *connection)
 void transport_reserve_clients(struct transport *transport, uint32_t count)
 {
     transport->reserved_clients = count;
-}
-
-uint32_t transport_descriptor_room(const struct transport *transport, enum descriptor_use use)
-{
-    return descriptors_room(&transport->descriptors, use);
 }
 
 void transport_count_files(struct transport *transport, int change)

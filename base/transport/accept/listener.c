@@ -276,8 +276,19 @@ static void renew_accepts(struct timer *timer, uint64_t now_ns, void *context)
         stop_accepting(listener); // accepted() starts again
 }
 
+static void listeners_resume(struct transport *transport)
+{
+    transport->has_freed_connection = false;
+    for (struct listener *listener = transport->listeners; listener; listener = listener->next) {
+        if (listener->waits_since_ns && !transport_is_full(transport))
+            end_pause(listener);
+    }
+}
+
 void listeners_turn(struct transport *transport)
 {
+    if (transport->has_freed_connection)
+        listeners_resume(transport);
     // Other workers may have used up the room with which a multishot accept began.
     if (transport->now_ns >= transport->room_check_ns) {
         transport->room_check_ns = transport->now_ns + ROOM_CHECK_NS;
@@ -288,14 +299,6 @@ void listeners_turn(struct transport *transport)
         return;
     timer_init(&transport->renewal, renew_accepts);
     timer_start(&transport->timers, &transport->renewal, transport->now_ns + RENEWAL_NS);
-}
-
-void listeners_resume(struct transport *transport)
-{
-    for (struct listener *listener = transport->listeners; listener; listener = listener->next) {
-        if (listener->waits_since_ns && !transport_is_full(transport))
-            end_pause(listener);
-    }
 }
 
 enum error transport_listen(struct transport *transport, int fd, const struct listener_user *user,

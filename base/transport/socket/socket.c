@@ -36,7 +36,7 @@ void socket_may_go(struct socket_connection *self)
     transport->settled -= self->is_settled;
     pool_release(&transport->connections, pool_index(&transport->connections, self));
     transport_update_account(transport);
-    listeners_resume(transport);
+    transport->has_freed_connection = true;
 }
 
 void socket_set_reset(struct socket_connection *self, bool resets)
@@ -302,26 +302,6 @@ const struct connection_ops socket_ops = {
     .unacknowledged = socket_unacknowledged,
 };
 
-static void expired(struct timer *timer, uint64_t now_ns, void *context)
-{
-    struct connection *connection = CONTAINER_OF(timer, struct connection, timer);
-    struct transport *transport = context;
-    if (connection->deadline_ns == 0)
-        return;
-    if (connection->deadline_ns > now_ns ||
-        transport_extend(transport, &connection->mark, &connection->deadline_ns)) {
-        timer_start(&transport->timers, timer, connection->deadline_ns);
-        return;
-    }
-    connection->deadline_ns = 0;
-    if (connection->user)
-        connection->user->expired(connection);
-    else if (connection_progresses(connection))
-        connection_expire(transport, connection, now_ns + CONNECTION_DRAIN_NS);
-    else
-        connection->ops->close(connection, true); // it has lingered long enough
-}
-
 void transport_unread(struct connection *connection, struct piece piece)
 {
     struct socket_connection *self = socket_of(connection);
@@ -337,30 +317,6 @@ void transport_unread(struct connection *connection, struct piece piece)
     self->inbox = buffer;
     if (!buffer->next)
         self->inbox_end = buffer;
-}
-
-void connection_init_timer(struct connection *connection)
-{
-    timer_init(&connection->timer, expired);
-}
-
-void connection_expire(struct transport *transport, struct connection *connection,
-                       uint64_t deadline_ns)
-{
-    struct timer *timer = &connection->timer;
-    connection->deadline_ns = deadline_ns;
-    connection->mark.extensions = 0;
-    // A timer that fires before looks again then.
-    if (deadline_ns &&
-        (!timer_is_running(timer) || deadline_ns < timer->tick * transport->timers.tick_ns))
-        timer_start(&transport->timers, timer, deadline_ns);
-}
-
-void connection_await(struct transport *transport, struct connection *connection,
-                      uint64_t deadline_ns)
-{
-    connection_expire(transport, connection, deadline_ns);
-    connection->mark = transport_mark(transport);
 }
 
 struct connection *socket_connection_create(struct transport *transport, int fd)

@@ -49,7 +49,6 @@ struct socket_connection {
     bool sends;     // `sending` is the kernel's: a send, or with `in_flight` 0 a wait for space
     bool owes_sent; // the queue was sent directly, and the user has not been called yet
     bool has_large; // a queued piece is in a large buffer
-    bool is_corked; // see socket_cork()
     bool was_reset; // a send has failed, so the end of the input is no FIN
     bool refuses;   // the peer takes nothing more, but may have said why
     bool ends;      // `ending` is the kernel's
@@ -87,8 +86,21 @@ static inline bool socket_has_unsent(const struct socket_connection *self)
     return self->queue || self->copy;
 }
 
+// Returns the socket that carries a connection, or NULL, as for a stream of HTTP/2.
+static inline struct socket_connection *socket_find(struct connection *connection)
+{
+    while (connection->ops->below)
+        connection = connection->ops->below(connection);
+    return connection->ops == &socket_ops ? socket_of(connection) : NULL;
+}
+
 // Returns the socket of a plain or a TLS connection.
-struct socket_connection *socket_below(struct connection *connection);
+static inline struct socket_connection *socket_below(struct connection *connection)
+{
+    struct socket_connection *self = socket_find(connection);
+    CHECK(self);
+    return self;
+}
 
 #define SOCKET_FROM(operation, field)                      \
     ((struct socket_connection *)((uint8_t *)(operation) - \
@@ -130,9 +142,6 @@ void socket_send(struct connection *connection, const struct piece *pieces, uint
 uint32_t socket_window(struct connection *connection, uint32_t wanted);
 uint32_t socket_unacknowledged(struct connection *connection);
 bool socket_progresses(struct connection *connection);
-// Pieces are only queued between these two calls, and then leave in one system call.
-void socket_cork(struct socket_connection *self);
-void socket_uncork(struct socket_connection *self);
 // Starts to send the queue, or reports that it was sent, unless the kernel is busy with it.
 void socket_send_queue(struct socket_connection *self);
 // Sends FIN if that is wanted, and the queue is empty.

@@ -259,7 +259,7 @@ static void send_queued(struct socket_connection *self)
 {
     if (self->queue && gathers_splice(self))
         socket_wait(self);
-    else if (self->queue && !self->is_corked)
+    else if (self->queue)
         start_send(self);
     if (!self->base.blocked)
         update_blocked(self);
@@ -284,17 +284,6 @@ void socket_send(struct connection *connection, const struct piece *pieces, uint
     connection->queued_pieces = (uint8_t)at;
     connection->queued_bytes += size;
     spend_credit(self, size);
-    send_queued(self);
-}
-
-void socket_cork(struct socket_connection *self)
-{
-    self->is_corked = true;
-}
-
-void socket_uncork(struct socket_connection *self)
-{
-    self->is_corked = false;
     send_queued(self);
 }
 

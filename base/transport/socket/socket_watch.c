@@ -6,7 +6,6 @@
 #include "base/os/shortage.h"
 #include "base/transport/socket/liveness.h"
 #include "base/transport/socket/socket_priv.h"
-#include "base/transport/tls/tls_connection_priv.h"
 
 // The kernel knows how long after the last data the FIN came, whether or not that data was read.
 // In TLS the last data is close_notify, so there only the end of reading can stand for that time.
@@ -31,7 +30,9 @@ static void closed(struct ring_operation *operation, int32_t result, uint32_t fl
         socket_may_go(self);
         return;
     }
-    struct connection *top = tls_above(&self->base);
+    struct connection *top = &self->base;
+    while (top->user && top->user->above)
+        top = top->user->above(top);
     if (!top->user || top->receives)
         return;
     if (top->user->peer_closed) {

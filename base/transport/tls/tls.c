@@ -18,12 +18,17 @@
 #include "base/containers/container.h"
 #include "base/log.h"
 #include "base/os/clock.h"
-#include "base/transport/socket/socket_priv.h"
 #include "base/transport/tls/tls_connection_priv.h"
 
 // The most plain text in one record. So much may also be queued during a handshake.
 #define RECORD_SIZE        16384U
 #define RECORD_HEADER_SIZE 5U
+
+// Buffers of records that leave in one system call.
+struct tls_batch {
+    struct piece pieces[CONNECTION_PIECES];
+    uint32_t count;
+};
 
 static struct tls_connection *of(struct connection *connection)
 {
@@ -52,11 +57,19 @@ static int bio_read(BIO *bio, char *out, int size)
     return (int)taken;
 }
 
+static uint32_t room_below(const struct tls_connection *self)
+{
+    return connection_room(self->below) - (self->batch ? self->batch->count : 0);
+}
+
 static void send_written(struct tls_connection *self)
 {
     if (self->written.size == 0)
         return;
-    connection_send(self->below, &self->written, 1);
+    if (self->batch)
+        self->batch->pieces[self->batch->count++] = self->written;
+    else
+        connection_send(self->below, &self->written, 1);
     self->written = (struct piece){.buffer = NULL};
 }
 
@@ -71,8 +84,7 @@ static int bio_write(BIO *bio, const char *data, int size)
             bool much = size - taken > (int)BUFFER_SMALL_SIZE ||
                         self->base.queued_bytes > BUFFER_SMALL_SIZE;
             enum buffer_kind kind = much ? BUFFER_LARGE : BUFFER_SMALL;
-            struct buffer *buffer =
-                connection_room(self->below) > 0 ? buffer_take(buffers, kind) : NULL;
+            struct buffer *buffer = room_below(self) > 0 ? buffer_take(buffers, kind) : NULL;
             if (!buffer)
                 break;
             self->written = (struct piece){.buffer = buffer};
@@ -230,17 +242,18 @@ static void write_records(struct tls_connection *self)
         window = connection_window(below, wanted);
         window = transport_limit_window(self->transport, window < wanted ? window : wanted);
     }
-    bool corks = window > BUFFER_LARGE_SIZE;
-    if (corks)
-        socket_cork(socket_of(below));
+    struct tls_batch batch;
+    batch.count = 0;
+    self->batch = window > BUFFER_LARGE_SIZE ? &batch : NULL;
     while (written > 0 && window > 0 && self->base.queued_pieces > 0 && !below->blocked &&
-           connection_room(below) > 1) {
+           room_below(self) > 1) {
         written = write_record(self, window);
         window -= written < window ? written : window;
     }
-    if (corks) {
+    if (self->batch) {
         send_written(self);
-        socket_uncork(socket_of(below));
+        self->batch = NULL;
+        connection_send(below, batch.pieces, batch.count);
     }
 }
 
@@ -551,6 +564,11 @@ static void below_expired(struct connection *below)
     below_failed(below, CONNECTION_UNREACHABLE);
 }
 
+static struct connection *tls_above(struct connection *below)
+{
+    return below->context;
+}
+
 static const struct connection_user below_user = {
     .connected = below_connected,
     .received = below_received,
@@ -559,19 +577,8 @@ static const struct connection_user below_user = {
     .sent = below_sent,
     .failed = below_failed,
     .expired = below_expired,
+    .above = tls_above,
 };
-
-struct connection *tls_above(struct connection *plain)
-{
-    return plain->user == &below_user ? plain->context : plain;
-}
-
-struct socket_connection *socket_below(struct connection *connection)
-{
-    struct connection *plain = connection->ops == &tls_ops ? of(connection)->below : connection;
-    CHECK(plain->ops == &socket_ops);
-    return socket_of(plain);
-}
 
 // Short pieces are encrypted together at the end of the iteration. Large buffers are freed at once.
 static void tls_send(struct connection *connection, const struct piece *pieces, uint32_t count)
@@ -642,6 +649,11 @@ static uint32_t tls_unacknowledged(struct connection *connection)
     return connection->queued_bytes + connection_unacknowledged(of(connection)->below);
 }
 
+static struct connection *tls_below(const struct connection *connection)
+{
+    return ((const struct tls_connection *)connection)->below;
+}
+
 const struct connection_ops tls_ops = {
     .send = tls_send,
     .receive = tls_receive,
@@ -650,6 +662,7 @@ const struct connection_ops tls_ops = {
     .progresses = tls_progresses,
     .window = tls_window,
     .unacknowledged = tls_unacknowledged,
+    .below = tls_below,
 };
 
 static void run(struct transport_task *task)
@@ -746,6 +759,15 @@ SSL *tls_ssl_of(struct connection *connection)
 {
     CHECK(connection->ops == &tls_ops);
     return of(connection)->ssl;
+}
+
+void tls_resume(struct connection *connection, struct tls_context *context, const char *host,
+                struct tls_session_cache **cache)
+{
+    SSL *ssl = tls_ssl_of(connection);
+    struct tls_connection *self = of(connection);
+    CHECK(self->context == context && !self->sessions && SSL_in_before(ssl));
+    self->sessions = tls_session_cache_offer(ssl, context, host, cache);
 }
 
 void tls_offer_http2(struct connection *connection, bool or_http1)

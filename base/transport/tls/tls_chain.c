@@ -167,3 +167,16 @@ bool tls_chain_loses_issuer(const struct tls_certificate *previous,
     }
     return false;
 }
+
+bool tls_format_subject(const X509 *certificate, char *out, size_t size)
+{
+    BIO *text = BIO_new(BIO_s_mem());
+    if (!text)
+        return false;
+    int length = 0;
+    if (X509_NAME_print_ex(text, X509_get_subject_name(certificate), 0, XN_FLAG_RFC2253) >= 0)
+        length = BIO_read(text, out, (int)size - 1);
+    BIO_free(text);
+    out[length > 0 ? length : 0] = '\0';
+    return length > 0;
+}

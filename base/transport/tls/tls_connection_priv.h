@@ -14,6 +14,7 @@ struct tls_connection {
     uint64_t verified_scope; // see tls_clients.c
     struct piece encrypted;  // received, not yet read
     struct piece written;    // not yet sent
+    struct tls_batch *batch; // borrowed from write_records(), or NULL
     struct transport_task task;
     struct handshake_step step;
     struct piece queue[CONNECTION_PIECES]; // plain, to be written
@@ -41,6 +42,3 @@ extern const struct connection_ops tls_ops;
 struct tls_connection *tls_connection_create(struct transport *transport,
                                              struct tls_context *context, SSL *ssl,
                                              struct connection *below);
-
-// Returns the TLS connection that uses a socket's connection, or else that connection.
-struct connection *tls_above(struct connection *plain);

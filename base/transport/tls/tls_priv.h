@@ -94,7 +94,7 @@ void tls_trust_release(struct tls_trust *trust); // NULL is allowed
 // Returns why connections of `ctx` cannot present a certificate, or NULL if they can.
 const char *tls_certificate_try(const struct tls_certificate *certificate, SSL_CTX *ctx);
 
-// tls_properties.c
+// tls_chain.c
 
 // Writes the subject (RFC 4514) as terminated text. Returns false if it is empty.
 bool tls_format_subject(const X509 *certificate, char *out, size_t size);
@@ -103,6 +103,11 @@ bool tls_format_subject(const X509 *certificate, char *out, size_t size);
 
 // Lets the connections of a client context use tls_resume().
 void tls_resume_enable(SSL_CTX *ctx);
+// Gives `ssl` the session of `*cache`, which it creates or replaces if that is not for this context
+// and host. Returns a new reference to the cache, or NULL without memory.
+struct tls_session_cache *tls_session_cache_offer(SSL *ssl, struct tls_context *context,
+                                                  const char *host,
+                                                  struct tls_session_cache **cache);
 
 // tls_self_signed.c. These certificates have no `names` and no `validity`. NULL: out of memory.
 

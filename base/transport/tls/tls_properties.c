@@ -9,19 +9,6 @@ bool tls_has_client_certificate(const struct connection *connection)
            SSL_get0_peer_certificate(((const struct tls_connection *)connection)->ssl);
 }
 
-bool tls_format_subject(const X509 *certificate, char *out, size_t size)
-{
-    BIO *text = BIO_new(BIO_s_mem());
-    if (!text)
-        return false;
-    int length = 0;
-    if (X509_NAME_print_ex(text, X509_get_subject_name(certificate), 0, XN_FLAG_RFC2253) >= 0)
-        length = BIO_read(text, out, (int)size - 1);
-    BIO_free(text);
-    out[length > 0 ? length : 0] = '\0';
-    return length > 0;
-}
-
 bool tls_client_subject(const struct connection *connection, char *out, size_t size)
 {
     return tls_has_client_certificate(connection) &&

@@ -77,18 +77,15 @@ static bool may_resume(const struct tls_session_cache *cache)
            X509_cmp_current_time(X509_get0_notAfter(certificate)) > 0;
 }
 
-void tls_resume(struct connection *connection, struct tls_context *context, const char *host,
-                struct tls_session_cache **cache)
+struct tls_session_cache *tls_session_cache_offer(SSL *ssl, struct tls_context *context,
+                                                  const char *host,
+                                                  struct tls_session_cache **cache)
 {
-    SSL *ssl = tls_ssl_of(connection);
-    struct tls_connection *self = (struct tls_connection *)connection;
-    CHECK(self->context == context && !self->sessions && SSL_in_before(ssl));
     if (!*cache || (*cache)->context != context || strcmp((*cache)->host, host) != 0) {
         tls_session_cache_release(*cache);
         *cache = create_cache(context, host);
     }
     if (*cache) {
-        self->sessions = *cache;
         (*cache)->refcount++;
         SSL_SESSION *copy = may_resume(*cache) ? SSL_SESSION_dup((*cache)->session) : NULL;
         if (copy)
@@ -96,4 +93,5 @@ void tls_resume(struct connection *connection, struct tls_context *context, cons
         SSL_SESSION_free(copy);
     }
     ERR_clear_error();
+    return *cache;
 }
