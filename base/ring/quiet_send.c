@@ -1,3 +1,5 @@
+#include <string.h>
+
 #include "base/check.h"
 #include "base/containers/container.h"
 #include "base/ring/quiet_send_priv.h"
@@ -10,18 +12,24 @@ static uint32_t bit_of(const struct quiet_send *send)
 static void finish(struct ring_operation *failure, int32_t result, uint32_t flags)
 {
     struct quiet_send *send = (struct quiet_send *)failure;
+    const uint32_t index = (uint32_t)(send - send->all->sends);
     send->all->used &= ~bit_of(send);
     send->all->due &= ~bit_of(send);
-    send->operation->done(send->operation, result, flags);
+    send->operation->done(send->operation, result, index << IORING_CQE_BUFFER_SHIFT);
 }
 
-void quiet_send_track(struct quiet_sends *all, struct io_uring_sqe *entry,
-                      struct ring_operation *operation)
+void quiet_send_prepare(struct quiet_sends *all, struct io_uring_sqe *entry, int fd,
+                        const struct iovec *parts, uint32_t count, struct ring_operation *operation)
 {
     const uint32_t index = (uint32_t)__builtin_ctz(~all->used);
     CHECK(index < RING_QUIET_MAX);
+    uint8_t *bytes = all->bytes[index], *end = bytes;
+    for (uint32_t i = 0; i < count; i++)
+        end = mempcpy(end, parts[i].iov_base, parts[i].iov_len);
     all->used |= 1U << index;
-    all->sends[index] = (struct quiet_send){{finish}, operation, all, entry->len};
+    all->sends[index] = (struct quiet_send){{finish}, operation, all, (uint32_t)(end - bytes)};
+    io_uring_prep_send(entry, fd, bytes, (size_t)(end - bytes),
+                       MSG_NOSIGNAL | MSG_WAITALL | MSG_DONTWAIT);
     entry->flags |= IOSQE_CQE_SKIP_SUCCESS;
     io_uring_sqe_set_data(entry, &all->sends[index].failure);
 }

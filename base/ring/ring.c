@@ -60,8 +60,8 @@ struct ring {
     const uint8_t *pinned; // in pieces of PIN_PIECE; borrowed
     size_t pinned_size;
     struct file_calls file_calls;
-    struct quiet_sends quiet;
     struct alarm alarm;
+    struct quiet_sends quiet;
 };
 
 // Takes the result of io_uring_enter(). Without memory, the kernel leaves entries in the queue.
@@ -379,12 +379,15 @@ void ring_send(struct ring *ring, int fd, const void *data, size_t size,
     io_uring_sqe_set_data(entry, operation);
 }
 
-void ring_send_quietly(struct ring *ring, int fd, const void *data, uint32_t size,
+const struct quiet_sends *ring_quiet_sends(const struct ring *ring)
+{
+    return &ring->quiet;
+}
+
+void ring_send_quietly(struct ring *ring, int fd, const struct iovec *parts, uint32_t count,
                        struct ring_operation *operation)
 {
-    struct io_uring_sqe *entry = next_entry(ring, NULL);
-    io_uring_prep_send(entry, fd, data, size, SEND_FLAGS | MSG_DONTWAIT);
-    quiet_send_track(&ring->quiet, entry, operation);
+    quiet_send_prepare(&ring->quiet, next_entry(ring, NULL), fd, parts, count, operation);
 }
 
 void ring_send_pieces(struct ring *ring, int fd, const struct msghdr *message,

@@ -27,8 +27,3 @@ struct connection_failure connection_failure_of(const struct connection *connect
         failure.detail = "connection closed";
     return failure;
 }
-
-bool connection_is_connecting(struct connection *connection)
-{
-    return socket_below(connection)->stage == STAGE_CONNECTING;
-}

@@ -61,6 +61,7 @@ enum error transport_create(const struct transport_options *options, struct tran
     error = ring_create(&ring, &made->ring, why);
     if (error)
         goto destroy;
+    made->quiet = ring_quiet_sends(made->ring);
     error = buffers_create(made->ring, options->memory_bytes, &made->buffers);
     if (error) {
         snprintf(why, RING_WHY_SIZE, "cannot allocate buffers: %s", error_text(error));
@@ -123,7 +124,7 @@ void transport_note_server_time(struct transport *transport, uint64_t time_ns)
 
 static uint32_t turn_ring(struct transport *transport, uint64_t wait_ns)
 {
-    if (transport->waiting || transport->tasks || transport->handshakes.count > 0 ||
+    if (transport->scheduled || transport->tasks || transport->handshakes.count > 0 ||
         sockets_need_results(transport))
         return ring_turn(transport->ring, 0);
     if (transport->gather_ns > 0 && wait_ns > transport->gather_ns) {
@@ -157,7 +158,7 @@ uint32_t transport_turn(struct transport *transport, uint64_t until_ns)
     uint64_t wait_ns = until_ns > transport->now_ns ? until_ns - transport->now_ns : 0;
     if (until_ns == UINT64_MAX)
         wait_ns = UINT64_MAX;
-    if ((transport->delayed || transport->asking) && wait_ns > SOON_NS)
+    if ((transport->delayed || transport->held) && wait_ns > SOON_NS)
         wait_ns = SOON_NS;
     if (!TAILQ_EMPTY(&transport->waiters) && wait_ns > DESCRIPTORS_RETRY_NS)
         wait_ns = DESCRIPTORS_RETRY_NS;

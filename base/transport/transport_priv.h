@@ -19,19 +19,11 @@
 #define LINGER_NS     (5ull * NANOSECONDS_PER_SECOND)
 #define LINGER_MAX_NS (30ull * NANOSECONDS_PER_SECOND)
 
-#define SEND_COPY_SIZE (16U << 10)
-
 struct socket_connection;
-
-// A send of socket_quiet.c.
-struct send_copy {
-    struct socket_connection *connection;
-    uint32_t size, sent;
-    bool awaits_space; // the socket was full
-};
 
 struct transport {
     struct ring *ring;
+    const struct quiet_sends *quiet; // the ring's
     struct buffers *buffers;
     struct pool connections;   // of struct socket_connection
     struct pool send_queues;   // of struct send_queue
@@ -44,16 +36,16 @@ struct transport {
     TAILQ_HEAD(, descriptor_waiter) waiters;
     struct timer_wheel timers;
     uint64_t now_ns;
-    uint32_t delay_ms;                 // the sum of all long turns; it wraps
-    struct socket_connection *waiting; // for sockets_turn()
-    uint32_t unflushed_bytes;          // read directly since the tasks last ran
-    uint64_t pinned_bytes;             // of zero-copy sends that await their notification
-    uint64_t full_since_ns;            // since when memory is full; 0: it is not
-    bool calls_back;                   // what else has come may not have been seen yet
-    struct socket_connection *asking;  // that send as soon as they have heard all that came
-    struct listener *listeners;        // all; owned
-    struct transport_task *tasks;      // borrowed
-    struct transport_task *delayed;    // by transport_soon(); borrowed
+    uint32_t delay_ms;                   // the sum of all long turns; it wraps
+    struct socket_connection *scheduled; // for sockets_turn()
+    uint32_t unflushed_bytes;            // read directly since the tasks last ran
+    uint64_t pinned_bytes;               // of zero-copy sends that await their notification
+    uint64_t full_since_ns;              // since when memory is full; 0: it is not
+    bool calls_back;                     // what else has come may not have been seen yet
+    struct socket_connection *held;      // that send as soon as they have heard all that came
+    struct listener *listeners;          // all; owned
+    struct transport_task *tasks;        // borrowed
+    struct transport_task *delayed;      // by transport_soon(); borrowed
     struct splicer splicer;
     struct handshake_queue handshakes;
     bool has_freed_connection; // since listeners_turn()
@@ -62,13 +54,10 @@ struct transport {
     struct transport_counters counters;
     uint64_t measured_ns; // since when `happened` counts
     uint32_t happened;
-    uint64_t gather_ns;   // how long an iteration waits for further events; 0: not at all
-    uint64_t busy_ns;     // see gather_update()
-    int32_t slow_lead;    // above 0: over three quarters of the measured requests had a slow server
-    bool is_batching;     // iterations have many events, so a send's completion costs little
-    uint32_t used_copies; // a bit for each of `copies`
-    struct send_copy copies[RING_QUIET_MAX];
-    uint8_t copied_bytes[RING_QUIET_MAX][SEND_COPY_SIZE]; // resident only as far as it was used
+    uint64_t gather_ns; // how long an iteration waits for further events; 0: not at all
+    uint64_t busy_ns;   // see gather_update()
+    int32_t slow_lead;  // above 0: over three quarters of the measured requests had a slow server
+    bool is_batching;   // iterations have many events, so a send's completion costs little
 };
 
 // The layers follow from the top. Only loop.c calls them all. Each calls only those after it, and

@@ -26,9 +26,11 @@ static bool tls_is_quiet(const struct tls_connection *tls)
 
 static bool socket_is_quiet(const struct socket_connection *self)
 {
-    return self->stage == STAGE_OPEN && (!self->asked || self->polls) && !self->inbox &&
-           !self->queue && !self->sends && !self->ends && !self->fault && !self->refuses &&
-           !self->peer_finished && !self->finish_wanted;
+    const bool takes_no_input = self->receiving == RECEIVE_IDLE ||
+                                self->receiving == RECEIVE_DIRECT ||
+                                self->receiving == RECEIVE_POLLING;
+    return takes_no_input && !self->inbox && socket_can_send(self) && !self->queue &&
+           self->closing == SOCKET_OPEN && !self->finish_wanted;
 }
 
 bool connection_park(struct connection *connection, struct parked_connection *parked)

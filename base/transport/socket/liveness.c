@@ -10,7 +10,6 @@
 #include <linux/tcp.h>
 #include <sys/ioctl.h>
 
-#include "base/containers/container.h"
 #include "base/transport/socket/socket_priv.h"
 
 #define PROBES         5U
@@ -76,7 +75,7 @@ static void check_silence(struct timer *timer, uint64_t now_ns, void *context)
         return; // TCP keepalive applies again
     if (silent_ms < limit_ms)
         check_again(self, limit_ms - silent_ms);
-    else if (self->stage == STAGE_CONNECTING || unanswered_of(&info) < DOUBT_TIMEOUTS)
+    else if (socket_is_connecting(self) || unanswered_of(&info) < DOUBT_TIMEOUTS)
         check_again(self, self->keepalive_s * 1000ULL);
     else
         socket_fail(self, -ETIMEDOUT);
@@ -96,7 +95,7 @@ uint64_t connection_received_ns(struct connection *connection)
 uint32_t connection_unanswered(struct connection *connection)
 {
     const struct socket_connection *self = socket_below(connection);
-    if (self->stage == STAGE_FAILED)
+    if (self->closing == SOCKET_FAILED)
         return UINT32_MAX;
     const struct tcp_info info = read_info(self->fd);
     return unanswered_of(&info);

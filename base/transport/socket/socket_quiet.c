@@ -4,31 +4,21 @@
 // The kernel reads a copy of the bytes. The pieces are released, and the user gets `sent`, at the
 // end of the same iteration, as if the copy were the socket's send buffer. Nothing above the
 // transport therefore waits for the result. If the transport does, the next iteration does not
-// sleep.
+// sleep. What a full socket has not taken waits for space like any other send.
 #include <errno.h>
 #include <string.h>
 
 #include "base/transport/socket/socket_priv.h"
 
-static uint8_t *bytes_of(struct transport *transport, const struct send_copy *copy)
-{
-    return transport->copied_bytes[copy - transport->copies];
-}
-
 bool socket_send_quietly(struct socket_connection *self)
 {
     struct transport *transport = self->transport;
-    const uint32_t index = (uint32_t)__builtin_ctz(~transport->used_copies);
-    if (index == RING_QUIET_MAX || self->in_flight_bytes > SEND_COPY_SIZE || self->credit == 0 ||
-        self->stage != STAGE_OPEN)
+    if (!quiet_sends_fit(transport->quiet, self->in_flight_bytes) || self->credit == 0 ||
+        !socket_is_open(self))
         return false;
-    transport->used_copies |= 1U << index;
-    self->copy = &transport->copies[index];
-    *self->copy = (struct send_copy){.connection = self, .size = self->in_flight_bytes};
-    uint8_t *bytes = bytes_of(transport, self->copy), *end = bytes;
-    for (uint32_t i = 0; i < self->in_flight; i++)
-        end = mempcpy(end, self->queue->parts[i].iov_base, self->queue->parts[i].iov_len);
-    ring_send_quietly(transport->ring, self->fd, bytes, self->copy->size, &self->sending);
+    SOCKET_MOVE(self, sending, SEND_QUIET);
+    ring_send_quietly(transport->ring, self->fd, self->queue->parts, self->in_flight,
+                      &self->send_operation);
     return true;
 }
 
@@ -38,73 +28,90 @@ static void release_originals(struct socket_connection *self)
     if (count == 0)
         return;
     self->in_flight = 0;
-    self->owes_sent = true;
     self->transport->counters.sent_bytes += self->in_flight_bytes;
     socket_release_queue(self, count);
 }
 
+// Returns the socket of the lowest bit in `slots`.
+static struct socket_connection *first_sender(const struct transport *transport, uint32_t slots)
+{
+    return SOCKET_FROM(transport->quiet->sends[__builtin_ctz(slots)].operation, send_operation);
+}
+
 void sockets_report_sent(struct transport *transport)
 {
-    for (uint32_t left = transport->used_copies; left; left &= left - 1) {
-        struct socket_connection *self = transport->copies[__builtin_ctz(left)].connection;
+    for (uint32_t left = transport->quiet->used; left; left &= left - 1) {
+        struct socket_connection *self = first_sender(transport, left);
+        if (self->sending != SEND_QUIET)
+            continue;
         release_originals(self);
-        if (self->owes_sent && self->stage == STAGE_OPEN && !connection_is_sending(&self->base)) {
-            self->owes_sent = false;
+        if (socket_is_open(self) && !connection_is_sending(&self->base)) {
+            SOCKET_MOVE(self, sending, SEND_QUIET_REPORTED);
             self->base.user->sent(&self->base);
         }
     }
 }
 
+// Returns true if neither the user nor a close waits for the result.
+static bool is_reported(const struct socket_connection *self)
+{
+    return self->sending == SEND_QUIET_REPORTED && !connection_is_sending(&self->base) &&
+           !self->finish_wanted && socket_is_open(self);
+}
+
 bool sockets_need_results(const struct transport *transport)
 {
-    for (uint32_t left = transport->used_copies; left; left &= left - 1) {
-        const struct send_copy *copy = &transport->copies[__builtin_ctz(left)];
-        const struct socket_connection *self = copy->connection;
-        if (!copy->awaits_space && (connection_is_sending(&self->base) || self->owes_sent ||
-                                    self->finish_wanted || self->stage != STAGE_OPEN))
+    for (uint32_t left = transport->quiet->used; left; left &= left - 1) {
+        if (!is_reported(first_sender(transport, left)))
             return true;
     }
     return false;
 }
 
-// Returns what the socket has taken of the copy's rest, or a negative errno.
-static int32_t send_rest(const struct socket_connection *self)
-{
-    const struct send_copy *copy = self->copy;
-    const ssize_t size = send(self->fd, bytes_of(self->transport, copy) + copy->sent,
-                              copy->size - copy->sent, MSG_DONTWAIT | MSG_NOSIGNAL);
-    return size < 0 ? -errno : (int32_t)size;
-}
-
-void socket_copy_sent(struct socket_connection *self, int32_t result)
+// Moves the unsent bytes out of the ring's slot, which other connections need.
+static __attribute__((noinline)) void keep_rest(struct socket_connection *self, int32_t result,
+                                                uint32_t slot)
 {
     struct transport *transport = self->transport;
-    struct send_copy *copy = self->copy;
-    const bool is_closing = self->stage == STAGE_CLOSING;
-    if (copy->awaits_space && !is_closing) {
-        if (socket_continues_waiting(self, result))
-            return;
-        result = result < 0 ? result : send_rest(self);
-    }
+    const uint32_t sent = (uint32_t)MAX(result, 0), size = self->in_flight_bytes - sent;
+    const bool is_full = result >= 0 || result == -EAGAIN;
+    if (is_full && (self->rest = buffer_create(transport->buffers, size)))
+        memcpy(self->rest->data, transport->quiet->bytes[slot] + sent, size);
     release_originals(self);
-    copy->sent += result > 0 ? (uint32_t)result : 0;
-    const bool is_whole = copy->sent == copy->size;
-    if (!is_whole && (result >= 0 || result == -EAGAIN) && !is_closing) {
-        copy->awaits_space = true;
-        self->credit = 0;
-        ring_poll_writable(transport->ring, self->fd, &self->sending);
+    self->credit = 0;
+    if (self->rest)
+        socket_await_space(self, SEND_QUIET_SHORT);
+    else
+        socket_send_failed(self, is_full ? -ENOMEM : result);
+}
+
+int32_t socket_send_rest(struct socket_connection *self)
+{
+    struct buffer *rest = self->rest;
+    const ssize_t size = send(self->fd, rest->data + rest->begins, rest->capacity - rest->begins,
+                              MSG_DONTWAIT | MSG_NOSIGNAL);
+    if (size < 0)
+        return -errno;
+    rest->begins += (uint32_t)size;
+    if (rest->begins < rest->capacity)
+        return -EAGAIN;
+    buffer_release(self->transport->buffers, rest);
+    self->rest = NULL;
+    return 0;
+}
+
+void socket_sent_quietly(struct socket_connection *self, int32_t result, uint32_t flags)
+{
+    if (result != (int32_t)self->in_flight_bytes) {
+        keep_rest(self, result, ring_flags_buffer(flags));
         return;
     }
-    transport->used_copies &= ~(1U << (copy - transport->copies));
-    self->copy = NULL;
-    self->sends = false;
-    if (is_closing) {
-        socket_may_go(self);
-    } else if (!is_whole) {
-        socket_send_failed(self, result);
+    if (self->sending == SEND_QUIET_REPORTED && !self->base.blocked && socket_is_open(self)) {
+        SOCKET_MOVE(self, sending, SEND_IDLE);
     } else {
-        self->owes_sent |= self->stage != STAGE_OPEN || self->base.blocked;
-        socket_send_queue(self);
-        socket_send_finish(self);
+        release_originals(self);
+        SOCKET_MOVE(self, sending, SEND_DONE);
     }
+    socket_send_queue(self);
+    socket_send_finish(self);
 }

@@ -1,4 +1,4 @@
-// The receiving half of a socket's connection. It reads in one of three ways:
+// The receiving machine. It reads in one of three ways:
 //  - A new connection gets one small buffer from the ring at a time.
 //  - After a few short messages, one multishot receive serves all further ones.
 //  - A connection that carries much, and any while memory is short, waits until it is readable. It
@@ -27,10 +27,10 @@ void socket_release_inbox(struct socket_connection *self)
 
 void socket_cancel_receiving(struct socket_connection *self)
 {
-    if (!self->asked || self->cancelled)
+    if (self->receiving != RECEIVE_POLLING && self->receiving != RECEIVE_BUFFERED)
         return;
-    self->cancelled = true;
-    ring_cancel(self->transport->ring, &self->receiving);
+    SOCKET_MOVE(self, receiving, RECEIVE_CANCELLED);
+    ring_cancel(self->transport->ring, &self->receive_operation);
 }
 
 static bool reads_directly(const struct socket_connection *self)
@@ -45,55 +45,56 @@ static enum ring_receive_mode receive_mode(const struct socket_connection *self)
     return self->short_reads > 0 ? RING_RECEIVE_POLL_FIRST : RING_RECEIVE_ONCE;
 }
 
+static void start_polling(struct socket_connection *self)
+{
+    SOCKET_MOVE(self, receiving, RECEIVE_POLLING);
+    ring_poll(self->transport->ring, self->fd, &self->receive_operation);
+}
+
 void socket_start_receiving(struct socket_connection *self)
 {
     struct transport *transport = self->transport;
-    if (!self->base.receives || self->asked || self->peer_finished || self->fault ||
-        (self->stage != STAGE_OPEN && self->stage != STAGE_LINGERING))
+    if (!self->base.receives || self->receiving != RECEIVE_IDLE || !socket_is_active(self))
         return;
-    self->asked = true;
-    self->cancelled = false;
-    self->polls = reads_directly(self) || self->polls_next ||
-                  memory_is_short(buffers_usage(transport->buffers));
-    self->polls_next = false;
-    if (self->polls)
-        ring_poll(transport->ring, self->fd, &self->receiving);
-    else
-        ring_receive(transport->ring, self->fd, buffers_ring(transport->buffers),
-                     receive_mode(self), &self->receiving);
+    if (reads_directly(self) || memory_is_short(buffers_usage(transport->buffers))) {
+        start_polling(self);
+        return;
+    }
+    SOCKET_MOVE(self, receiving, RECEIVE_BUFFERED);
+    ring_receive(transport->ring, self->fd, buffers_ring(transport->buffers), receive_mode(self),
+                 &self->receive_operation);
 }
 
-// Discards what a peer sent after the close, and gives it time to send the rest.
-static void keep_lingering(struct socket_connection *self)
+void socket_receive(struct connection *connection)
 {
-    uint64_t until_ns = self->transport->now_ns + LINGER_NS;
-    if (self->inbox && !socket_has_unsent(self) && until_ns <= self->lingers_ns + LINGER_MAX_NS)
-        connection_expire(self->transport, &self->base, until_ns);
-    socket_release_inbox(self);
+    struct socket_connection *self = socket_of(connection);
+    if (!connection->receives)
+        return; // what comes meanwhile waits, and then the kernel is asked to end
+    if (self->inbox || self->fault ||
+        (self->receiving == RECEIVE_FINISHED && !connection->finish_told))
+        socket_wait(self);
+    socket_start_receiving(self);
 }
 
 void socket_deliver(struct socket_connection *self)
 {
-    while (self->inbox && self->base.receives && self->stage == STAGE_OPEN) {
+    struct connection *base = &self->base;
+    while (self->inbox && base->receives && socket_is_open(self)) {
         struct buffer *buffer = self->inbox;
         self->inbox = buffer->next;
-        self->base.user->received(
-            &self->base,
-            (struct piece){.buffer = buffer, .at = buffer->begins, .size = buffer->filled});
+        base->user->received(
+            base, (struct piece){.buffer = buffer, .at = buffer->begins, .size = buffer->filled});
     }
-    if (self->stage == STAGE_LINGERING)
-        keep_lingering(self);
-    if (self->inbox || !self->base.receives)
+    if (!socket_is_open(self)) {
+        socket_linger_after_input(self);
+    } else if (!base->receives) {
         return;
-    if (self->fault) {
+    } else if (self->fault) {
         socket_fail(self, self->fault);
-    } else if (self->peer_finished && !self->base.finish_told) {
-        self->base.finish_told = true;
-        if (self->stage == STAGE_OPEN)
-            self->base.user->finished(&self->base);
-        else if (self->stage == STAGE_LINGERING && self->finish_sent)
-            socket_go(self);
-        if (self->refuses)
+    } else if (self->receiving == RECEIVE_FINISHED && !base->finish_told) {
+        base->finish_told = true;
+        base->user->finished(base);
+        if (self->sending == SEND_FAILED)
             socket_fail(self, -EPIPE);
     }
 }
@@ -125,17 +126,42 @@ void socket_put_in_inbox(struct socket_connection *self, struct buffer *buffer, 
     note_read(self, size);
 }
 
+void transport_unread(struct connection *connection, struct piece piece)
+{
+    struct socket_connection *self = socket_of(connection);
+    DCHECK(connection->ops == &socket_ops && !connection->receives && piece.buffer->uses == 1);
+    struct buffer *buffer = piece.buffer;
+    if (piece.size == 0) {
+        buffer_release(self->transport->buffers, buffer);
+        return;
+    }
+    buffer->begins = piece.at;
+    buffer->filled = piece.size;
+    buffer->next = self->inbox;
+    self->inbox = buffer;
+    if (!buffer->next)
+        self->inbox_end = buffer;
+}
+
+void socket_receive_failed(struct socket_connection *self, int32_t result)
+{
+    SOCKET_MOVE(self, receiving, RECEIVE_FAILED);
+    self->fault = result;
+    shortage_report("receive on a connection", -result);
+}
+
 // Takes the result of a read that has no data: 0 or a negative errno.
 static void note_no_data(struct socket_connection *self, int32_t result)
 {
-    if (result == 0 && self->was_reset)
-        self->fault = -ECONNRESET;
-    else if (result == 0)
-        self->peer_finished = true;
-    else if (result != -ECANCELED && result != -EAGAIN)
-        self->fault = result;
-    if (self->fault)
-        shortage_report("receive on a connection", -result);
+    // A send whose completion is still to come may have consumed a reset. The next read knows.
+    if (result == 0 && socket_has_send_in_flight(self) && connection_has_ended(&self->base))
+        return;
+    if (result == 0 && self->peer != PEER_RESET) {
+        SOCKET_MOVE(self, receiving, RECEIVE_FINISHED);
+        self->peer = PEER_FIN;
+    } else if (result != -ECANCELED && result != -EAGAIN) {
+        socket_receive_failed(self, result ? result : -ECONNRESET);
+    }
 }
 
 // Returns the number of bytes, or 0.
@@ -155,7 +181,7 @@ static uint32_t fill_place(struct socket_connection *self)
     struct connection *base = &self->base;
     struct buffer *ahead = buffer_take(self->transport->buffers, BUFFER_SMALL);
     if (!ahead) {
-        self->fault = -ENOMEM;
+        socket_receive_failed(self, -ENOMEM);
         return 0;
     }
     struct iovec parts[] = {base->user->place(base), {ahead->data, CONNECTION_LOOKAHEAD}};
@@ -191,7 +217,7 @@ static void read_window(struct socket_connection *self)
     struct transport *transport = self->transport;
     struct piece piece = {.buffer = buffer_take(transport->buffers, BUFFER_LARGE)};
     if (!piece.buffer) {
-        self->fault = -ENOMEM;
+        socket_receive_failed(self, -ENOMEM);
         return;
     }
     const struct connection_user *user = self->base.user;
@@ -211,20 +237,24 @@ static void read_window(struct socket_connection *self)
 static void read_directly(struct socket_connection *self)
 {
     const struct connection *base = &self->base;
-    if (!base->receives || self->inbox || self->stage == STAGE_FAILED)
+    if (!base->receives || self->inbox || !socket_is_active(self))
         return;
+    SOCKET_MOVE(self, receiving, RECEIVE_DIRECT);
     if (base->places)
         fill_places(self);
     else if (!base->splices || !socket_splice(self))
         read_window(self);
+    if (self->receiving == RECEIVE_DIRECT)
+        SOCKET_MOVE(self, receiving, RECEIVE_IDLE);
 }
 
 void socket_received(struct ring_operation *operation, int32_t result, uint32_t flags)
 {
-    struct socket_connection *self = SOCKET_FROM(operation, receiving);
+    struct socket_connection *self = SOCKET_FROM(operation, receive_operation);
     struct transport *transport = self->transport;
-    self->asked = flags & RING_MORE;
-    self->heard = false;
+    self->has_completion = false;
+    if (!(flags & RING_MORE))
+        SOCKET_MOVE(self, receiving, RECEIVE_IDLE);
     if (flags & RING_HAS_BUFFER) {
         struct buffer *buffer = buffers_received(transport->buffers, ring_flags_buffer(flags));
         if (result > 0)
@@ -232,16 +262,16 @@ void socket_received(struct ring_operation *operation, int32_t result, uint32_t 
         else
             buffer_release(transport->buffers, buffer);
     }
-    if (self->stage == STAGE_CLOSING) {
+    if (socket_is_going(self)) {
         socket_may_go(self);
         return;
     }
     if (result == -ENOBUFS) {
         buffers_ran_out(transport->buffers);
-        self->polls_next = true;
+        start_polling(self);
     } else if (result <= 0) {
         note_no_data(self, result);
-    } else if (self->polls) {
+    } else if (!(flags & RING_HAS_BUFFER)) { // a poll
         read_directly(self);
     }
     if (!self->base.receives)

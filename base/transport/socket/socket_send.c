@@ -1,4 +1,5 @@
-// The sending half of a socket's connection.
+// The sending machine. start_send() chooses how the queue leaves, and socket_sent() takes every
+// completion. A short send is no failure: the rest waits for space.
 //
 // A connection tracks its credit, which is the free space of the kernel's send buffer. Its user
 // reads no more from its source than that, so a slow peer's data waits in the kernel. A connection
@@ -93,7 +94,9 @@ void socket_release_queue(struct socket_connection *self, uint32_t count)
 static __attribute__((noinline)) void keep_queue(struct socket_connection *self)
 {
     struct send_queue *queue = self->queue;
-    for (uint32_t i = self->in_flight; queue && i < self->base.queued_pieces; i++) {
+    if (!queue)
+        return;
+    for (uint32_t i = self->in_flight; i < self->base.queued_pieces; i++) {
         struct buffer *buffer = queue->buffers[i];
         struct piece piece = {buffer,
                               (uint32_t)((uint8_t *)queue->parts[i].iov_base - buffer->data),
@@ -102,7 +105,7 @@ static __attribute__((noinline)) void keep_queue(struct socket_connection *self)
         queue->buffers[i] = piece.buffer;
         queue->parts[i].iov_base = piece.buffer->data + piece.at;
     }
-    self->has_large = false;
+    queue->has_large = false;
 }
 
 // Shortens the parts by what the kernel has taken. Returns how many of them are now empty.
@@ -130,7 +133,6 @@ static __attribute__((noinline)) bool splice_queue(struct socket_connection *sel
     if (size == 0)
         return false;
     socket_release_queue(self, advance_queue(self, size));
-    self->owes_sent = !self->queue;
     return true;
 }
 
@@ -143,7 +145,8 @@ static __attribute__((noinline)) bool send_directly(struct socket_connection *se
                                    .msg_iovlen = self->base.queued_pieces};
     ssize_t size = sendmsg(self->fd, &message, MSG_DONTWAIT | MSG_NOSIGNAL);
     const int error = size < 0 ? errno : 0;
-    self->was_reset |= error == ECONNRESET;
+    if (error == ECONNRESET)
+        self->peer = PEER_RESET;
     if (size > 0)
         socket_release_queue(self, advance_queue(self, (size_t)size));
     if (self->queue)
@@ -152,85 +155,95 @@ static __attribute__((noinline)) bool send_directly(struct socket_connection *se
     return self->queue && (error == 0 || error == EAGAIN);
 }
 
-static __attribute__((noinline)) int poll_now(const struct socket_connection *self)
-{
-    struct pollfd state = {.fd = self->fd, .events = POLLRDHUP};
-    return poll(&state, 1, 0) == 1 ? state.revents : 0;
-}
-
 bool connection_has_ended(struct connection *connection)
 {
-    return poll_now(socket_below(connection)) & (POLLERR | POLLHUP);
+    const struct socket_connection *self = socket_find(connection);
+    struct pollfd state = {.fd = self ? self->fd : -1};
+    return self && poll(&state, 1, 0) == 1 && state.revents & (POLLERR | POLLHUP);
 }
 
-void socket_await_space(struct socket_connection *self)
+void socket_await_space(struct socket_connection *self, enum send_state state)
 {
-    if (!self->sends)
-        ring_poll_writable(self->transport->ring, self->fd, &self->sending);
-    self->sends = self->base.blocked = true;
+    if (self->sending != SEND_AWAITING_SPACE && self->sending != SEND_AWAITING_DRAIN)
+        ring_poll_writable(self->transport->ring, self->fd, &self->send_operation);
+    else if (state == SEND_AWAITING_SPACE)
+        return; // it waits already
+    SOCKET_MOVE(self, sending, state);
+    self->base.blocked = true;
 }
 
 // The queue is empty.
 static void report_sent(struct socket_connection *self)
 {
-    self->owes_sent = false;
-    if (self->stage == STAGE_LINGERING && self->base.peer_ends) {
-        socket_go(self);
+    if (!socket_is_open(self)) {
+        self->base.blocked = false;
+        socket_linger_after_output(self);
         return;
     }
     if (self->base.blocked)
         update_blocked(self);
-    if (self->stage == STAGE_LINGERING) {
-        socket_start_lingering(self);
-    } else if (self->stage == STAGE_OPEN && self->base.blocked) {
-        socket_await_space(self);
-    } else if (self->stage == STAGE_OPEN) {
+    if (self->base.blocked)
+        socket_await_space(self, SEND_AWAITING_SPACE);
+    else
         self->base.user->sent(&self->base);
-    }
-    socket_send_finish(self);
+    if (self->finish_wanted)
+        socket_send_finish(self);
 }
 
-static void start_send(struct socket_connection *self)
+void socket_owe_sent(struct socket_connection *self)
 {
-    if (self->sends || self->refuses || self->stage == STAGE_CONNECTING) {
-        keep_queue(self);
-        return;
-    }
-    if (self->base.hears_first) {
-        socket_ask(self);
-        return;
-    }
-    const bool is_half_closed = self->peer_finished || self->has_unread_fin;
-    if ((self->has_large || is_half_closed) && send_directly(self) && is_half_closed) {
-        socket_await_space(self);
-        return;
-    }
-    self->owes_sent = !self->queue;
-    // After a splice, sockets_turn() sends the rest, or reports that there is none.
-    if (!self->queue || (self->base.queued_bytes > SPLICE_RUN_MIN && splice_queue(self))) {
-        socket_wait(self);
-        return;
-    }
+    // In every other state, what the machine waits for leads to a report.
+    if (self->sending == SEND_IDLE)
+        SOCKET_MOVE(self, sending, SEND_DONE);
+    else if (self->sending == SEND_QUIET_REPORTED)
+        SOCKET_MOVE(self, sending, SEND_QUIET);
+    socket_wait(self);
+}
+
+static void send_by_ring(struct socket_connection *self)
+{
     struct send_queue *queue = self->queue;
-    self->sends = true;
     self->in_flight = self->base.queued_pieces;
     self->in_flight_bytes = self->base.queued_bytes;
-    queue->zero_copy = NULL;
     if ((!self->transport->is_batching && socket_send_quietly(self)) ||
         (self->base.zero_copy_limit > 0 && socket_send_zero_copy(self)))
         return;
+    SOCKET_MOVE(self, sending, SEND_RING);
     if (self->in_flight == 1) {
         ring_send(self->transport->ring, self->fd, queue->parts[0].iov_base,
-                  queue->parts[0].iov_len, &self->sending);
+                  queue->parts[0].iov_len, &self->send_operation);
         return;
     }
     queue->message = (struct msghdr){.msg_iov = queue->parts, .msg_iovlen = self->in_flight};
-    ring_send_pieces(self->transport->ring, self->fd, &queue->message, &self->sending);
+    ring_send_pieces(self->transport->ring, self->fd, &queue->message, &self->send_operation);
+}
+
+// The queue is not empty.
+static void start_send(struct socket_connection *self)
+{
+    if (!socket_can_send(self) || !socket_is_active(self)) {
+        if (self->sending != SEND_HELD) // it leaves in this iteration
+            keep_queue(self);
+        return;
+    }
+    if (self->base.hears_first) {
+        SOCKET_MOVE(self, sending, SEND_HELD);
+        self->next_held = self->transport->held;
+        self->transport->held = self;
+        return;
+    }
+    const bool is_half_closed = self->peer == PEER_FIN;
+    if ((self->queue->has_large || is_half_closed) && send_directly(self) && is_half_closed)
+        socket_await_space(self, SEND_AWAITING_SPACE);
+    else if (!self->queue || (self->base.queued_bytes > SPLICE_RUN_MIN && splice_queue(self)))
+        socket_owe_sent(self); // sockets_turn() sends the rest, or reports that there is none
+    else
+        send_by_ring(self);
 }
 
 void socket_resend(struct socket_connection *self, uint32_t size)
 {
-    self->sends = false;
+    SOCKET_MOVE(self, sending, SEND_IDLE);
     self->in_flight = 0;
     advance_queue(self, size);
     start_send(self);
@@ -238,10 +251,12 @@ void socket_resend(struct socket_connection *self, uint32_t size)
 
 void socket_send_queue(struct socket_connection *self)
 {
-    if (self->queue)
+    if (self->queue) {
         start_send(self);
-    else if (self->owes_sent && !self->sends)
+    } else if (self->sending == SEND_DONE) {
+        SOCKET_MOVE(self, sending, SEND_IDLE);
         report_sent(self);
+    }
 }
 
 // Returns true if the last piece can be spliced. More of them may follow in this iteration, and
@@ -251,18 +266,9 @@ static bool gathers_splice(const struct socket_connection *self)
     if (self->base.queued_bytes <= SPLICE_RUN_MIN)
         return false;
     const uint32_t last = self->base.queued_pieces - 1U;
-    return !self->has_large && splicer_takes(&self->transport->splicer, self->queue->parts[last],
-                                             self->queue->buffers[last]);
-}
-
-static void send_queued(struct socket_connection *self)
-{
-    if (self->queue && gathers_splice(self))
-        socket_wait(self);
-    else if (self->queue)
-        start_send(self);
-    if (!self->base.blocked)
-        update_blocked(self);
+    return !self->queue->has_large &&
+           splicer_takes(&self->transport->splicer, self->queue->parts[last],
+                         self->queue->buffers[last]);
 }
 
 void socket_send(struct connection *connection, const struct piece *pieces, uint32_t count)
@@ -271,52 +277,68 @@ void socket_send(struct connection *connection, const struct piece *pieces, uint
     struct pool *queues = &self->transport->send_queues; // has one for each connection
     if (count == 0)
         return;
-    if (!self->queue)
+    if (!self->queue) {
         self->queue = pool_at(queues, pool_acquire(queues));
+        self->queue->has_large = false;
+    }
     struct send_queue *queue = self->queue;
     uint32_t size = 0, at = connection->queued_pieces;
     for (const struct piece *piece = pieces; piece < pieces + count; piece++, at++) {
         struct buffer *buffer = queue->buffers[at] = piece->buffer;
         queue->parts[at] = (struct iovec){buffer->data + piece->at, piece->size};
-        self->has_large |= buffer->kind == BUFFER_LARGE;
+        queue->has_large |= buffer->kind == BUFFER_LARGE;
         size += piece->size;
     }
     connection->queued_pieces = (uint8_t)at;
     connection->queued_bytes += size;
     spend_credit(self, size);
-    send_queued(self);
+    if (gathers_splice(self))
+        socket_wait(self);
+    else
+        start_send(self);
+    if (!connection->blocked)
+        update_blocked(self);
 }
 
 void socket_note_spliced(struct socket_connection *self, uint32_t size)
 {
     spend_credit(self, size);
     update_blocked(self);
-    if (self->base.blocked) {
-        self->owes_sent = true;
-        socket_wait(self);
-    }
+    if (self->base.blocked)
+        socket_owe_sent(self);
 }
 
-void socket_send_finish(struct socket_connection *self)
+void socket_cancel_sending(struct socket_connection *self)
 {
-    if (!self->finish_wanted || self->finish_sent || socket_has_unsent(self) ||
-        self->pinned_sends > 0 || self->stage == STAGE_CONNECTING || self->stage == STAGE_CLOSING)
+    if (self->sending == SEND_ZERO_COPY)
+        ring_cancel(self->transport->ring, self->queue->zero_copy);
+    else if (self->sending >= SEND_RING && !socket_sends_quietly(self)) // a quiet send never waits
+        ring_cancel(self->transport->ring, &self->send_operation);
+}
+
+void socket_send_failed(struct socket_connection *self, int32_t result)
+{
+    const struct connection *base = &self->base;
+    SOCKET_MOVE(self, sending, SEND_FAILED);
+    if (shortage_report("send on a connection", -result)) {
+        socket_fail(self, result); // the peer knows nothing of it, and would wait
         return;
-    socket_set_reset(self, false);
-    self->finish_sent = true;
-    // The call never waits, but io_uring would start a thread for it. ENOTCONN follows a reset,
-    // which the next read reports after the data that has arrived.
-    if (shutdown(self->fd, SHUT_WR) < 0 && errno != ENOTCONN && !self->fault)
-        self->fault = -errno;
-    if (self->fault || (self->stage == STAGE_LINGERING && self->peer_finished))
-        socket_wait(self);
+    }
+    // EPIPE follows the peer's FIN. Any other error has taken the place of a reset.
+    if (result != -EPIPE || !base->drains)
+        self->peer = PEER_RESET;
+    // A server may reject a body with a response and close. That response is read first, and
+    // socket_deliver() then reports the failure.
+    const bool reads_on = base->drains || (base->receives && self->receiving != RECEIVE_FINISHED);
+    if (!socket_is_open(self) || base->finish_told || !reads_on)
+        socket_fail(self, result);
 }
 
 // The socket is writable, or has an error that the next send reports. Even a tiny send buffer then
 // takes some bytes.
 static void unblock(struct socket_connection *self)
 {
-    if (self->awaits_drain)
+    if (self->sending == SEND_AWAITING_DRAIN)
         socket_end_drain(self);
     measure_credit(self);
     if (self->credit < CREDIT_MIN)
@@ -324,76 +346,68 @@ static void unblock(struct socket_connection *self)
     self->base.blocked = false;
 }
 
-void socket_send_failed(struct socket_connection *self, int32_t result)
-{
-    if (result < 0 && shortage_report("send on a connection", -result)) {
-        self->refuses = true;
-        socket_fail(self, result); // the peer knows nothing of it, and would wait
-        return;
-    }
-    // A server may reject a body with a response and close. That response is read first.
-    self->refuses = self->stage == STAGE_OPEN && !self->base.finish_told &&
-                    (self->base.drains || (self->base.receives && !self->peer_finished));
-    // EPIPE follows the peer's FIN. Any other error has taken the place of a reset.
-    self->was_reset |= result != -EPIPE || !self->base.drains;
-    if (!self->refuses)
-        socket_fail(self, result < 0 ? result : -ECONNRESET);
-}
-
-bool socket_continues_waiting(struct socket_connection *self, int32_t result)
+// Takes the result of a poll or a pause. Returns true if the wait for space has ended well.
+static __attribute__((noinline)) bool end_wait(struct socket_connection *self, int32_t result)
 {
     struct ring *ring = self->transport->ring;
-    if (result == -ETIME) {
-        ring_poll_writable(ring, self->fd, &self->sending);
-    } else if (result >= 0 && !(result & (POLLOUT | POLLERR | POLLHUP))) {
-        self->has_unread_fin = true;
-        ring_pause(ring, self->pauses, &self->sending);
+    if (result >= 0 && (result & (POLLRDHUP | POLLERR | POLLHUP)) == POLLRDHUP)
+        self->peer = PEER_FIN;
+    if (result >= 0 && !(result & (POLLOUT | POLLERR | POLLHUP))) {
+        ring_pause(ring, self->pauses, &self->send_operation);
         self->pauses = (uint8_t)MIN(self->pauses + 1U, RING_PAUSE_DOUBLINGS);
-    } else {
-        self->pauses = 0;
         return false;
     }
-    return self->sends = true;
+    if (result >= 0) {
+        self->pauses = 0;
+        result = self->rest ? socket_send_rest(self) : 0;
+    }
+    if (result == 0)
+        unblock(self);
+    else if (result == -ETIME || result == -EAGAIN)
+        ring_poll_writable(ring, self->fd, &self->send_operation);
+    else
+        socket_send_failed(self, result);
+    return result == 0;
 }
 
-// Takes the result of an incomplete send. Returns true if only the peer's FIN has ended it.
-static bool was_given_up(const struct socket_connection *self, int32_t result)
+// io_uring gives a send up after the peer's FIN, and after many waits for a small buffer. An error
+// that comes after some bytes also leaves only their number.
+static __attribute__((noinline)) void end_short_send(struct socket_connection *self, int32_t result)
 {
-    return (result >= 0 || result == -EAGAIN || result == -ECANCELED) &&
-           poll_now(self) == POLLRDHUP;
+    const bool is_error = result < 0 && result != -EAGAIN && result != -ECANCELED;
+    if (is_error || connection_has_ended(&self->base)) {
+        socket_send_failed(self, is_error ? result : -ECONNRESET);
+        return;
+    }
+    socket_await_space(self, SEND_AWAITING_SPACE);
+    socket_release_queue(self, advance_queue(self, (uint32_t)MAX(result, 0)));
 }
 
 void socket_sent(struct ring_operation *operation, int32_t result, uint32_t flags)
 {
-    struct socket_connection *self = SOCKET_FROM(operation, sending);
-    if (self->copy) {
-        socket_copy_sent(self, result);
-        return;
-    }
-    uint32_t count = self->in_flight;
-    self->sends = false;
-    self->in_flight = 0;
-    if (self->stage == STAGE_CLOSING) {
+    struct socket_connection *self = SOCKET_FROM(operation, send_operation);
+    if (socket_is_going(self)) {
+        SOCKET_MOVE(self, sending, SEND_IDLE);
         socket_may_go(self);
         return;
     }
-    if (count == 0 && socket_continues_waiting(self, result))
+    if (socket_sends_quietly(self)) {
+        socket_sent_quietly(self, result, flags);
         return;
-    if (result < 0 || (count > 0 && (uint32_t)result < self->in_flight_bytes)) {
-        if (count > 0 && was_given_up(self, result)) {
-            self->has_unread_fin = true;
-            socket_resend(self, (uint32_t)MAX(result, 0));
-        } else {
-            socket_send_failed(self, result);
+    }
+    const uint32_t count = self->in_flight;
+    self->in_flight = 0;
+    if (socket_has_send_in_flight(self)) {
+        if (result != (int32_t)self->in_flight_bytes) {
+            end_short_send(self, result);
+            return;
         }
+        self->transport->counters.sent_bytes += (uint32_t)result;
+    } else if (!end_wait(self, result)) {
         return;
     }
-    if (count == 0) {
-        unblock(self);
-    } else {
-        self->transport->counters.sent_bytes += (uint32_t)result;
-        socket_release_queue(self, count);
-    }
+    SOCKET_MOVE(self, sending, SEND_IDLE);
+    socket_release_queue(self, count);
     if (self->queue)
         start_send(self);
     else
@@ -419,7 +433,7 @@ bool socket_progresses(struct connection *connection)
     uint32_t in_kernel = socket_unacknowledged(connection) - connection->queued_bytes;
     bool is_tcp = getsockopt(self->fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0;
     self->taken = is_tcp ? (uint32_t)info.tcpi_bytes_acked : in_kernel;
-    bool has_data =
-        connection_is_sending(connection) || self->copy || (is_tcp && in_kernel > 1); // 1: the FIN
+    bool has_data = connection_is_sending(connection) || socket_has_unsent(self) ||
+                    (is_tcp && in_kernel > 1); // 1: the FIN
     return has_data && self->taken != before;
 }

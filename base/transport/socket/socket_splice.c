@@ -18,7 +18,8 @@ bool connection_can_splice(const struct connection *connection)
 // Spliced bytes would overtake queued ones.
 static bool is_idle(const struct socket_connection *target)
 {
-    return target->stage == STAGE_OPEN && !socket_has_unsent(target) && !target->finish_wanted;
+    return socket_is_open(target) && !socket_has_unsent(target) && !target->finish_wanted &&
+           target->sending != SEND_FAILED;
 }
 
 uint32_t connection_send_pipe(struct connection *connection, int pipe_fd, uint32_t size, bool fills)
@@ -31,7 +32,7 @@ uint32_t connection_send_pipe(struct connection *connection, int pipe_fd, uint32
     if (fills && sent == size)
         socket_note_spliced(self, size);
     else if (sent > 0)
-        socket_await_space(self);
+        socket_await_space(self, SEND_AWAITING_SPACE);
     return (uint32_t)sent;
 }
 
@@ -46,14 +47,12 @@ bool connection_await_drain(struct connection *connection)
     struct socket_connection *self = socket_of(connection);
     if (!is_idle(self) || !set_unsent_limit(self, 1))
         return false;
-    self->awaits_drain = true;
-    socket_await_space(self);
+    socket_await_space(self, SEND_AWAITING_DRAIN);
     return true;
 }
 
 void socket_end_drain(struct socket_connection *self)
 {
-    self->awaits_drain = false;
     set_unsent_limit(self, 0); // the system's default
 }
 
@@ -64,7 +63,7 @@ static void receive_rest(struct socket_connection *self, uint32_t size)
     struct buffer *buffer = buffer_create(self->transport->buffers, size);
     if (!buffer) {
         splicer_close(splicer);
-        self->fault = -ENOMEM;
+        socket_receive_failed(self, -ENOMEM);
         return;
     }
     CHECK(read(splicer->pipe[0], buffer->data, size) == size);

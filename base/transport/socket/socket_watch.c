@@ -23,9 +23,9 @@ static bool has_given_up(struct socket_connection *self, bool is_encrypted)
 
 static void closed(struct ring_operation *operation, int32_t result, uint32_t flags)
 {
-    struct socket_connection *self = SOCKET_FROM(operation, watching);
+    struct socket_connection *self = SOCKET_FROM(operation, watch_operation);
     self->watches = false;
-    if (self->stage != STAGE_OPEN || result < 0) {
+    if (!socket_is_open(self) || result < 0) {
         shortage_report("watch a connection", -result);
         socket_may_go(self);
         return;
@@ -48,9 +48,9 @@ void connection_watch(struct connection *connection)
 {
     struct socket_connection *self = socket_below(connection);
     self->watched_ns = self->transport->now_ns;
-    if (self->was_watched || self->stage != STAGE_OPEN)
+    if (self->watch_operation.done || !socket_is_open(self)) // it has had its poll
         return;
-    self->watches = self->was_watched = true;
-    self->watching.done = closed;
-    ring_poll_closed(self->transport->ring, self->fd, &self->watching);
+    self->watches = true;
+    self->watch_operation.done = closed;
+    ring_poll_closed(self->transport->ring, self->fd, &self->watch_operation);
 }

@@ -32,8 +32,7 @@ static void notified(struct ring_operation *operation, int32_t was_copied, uint3
     transport->pinned_bytes -= send->size;
     buffers_free(transport->buffers, send, sizeof(*send));
     self->pinned_sends--;
-    self->owes_sent |= !self->queue; // the user, a FIN or a close may have waited for this
-    socket_wait(self);
+    socket_owe_sent(self); // the user, a FIN or a close may have waited for this
 }
 
 // An old kernel, a Unix socket and the locked memory limit all show as a failed send.
@@ -43,9 +42,8 @@ static void sent(struct ring_operation *operation, int32_t result, uint32_t flag
     struct socket_connection *self = send->socket;
     operation->done = notified;
     send->sent = result > 0 ? (uint32_t)result : 0;
-    self->queue->zero_copy = NULL;
-    if (send->sent == send->size || self->stage == STAGE_CLOSING) {
-        socket_sent(&self->sending, result, 0);
+    if (send->sent == send->size || socket_is_going(self) || connection_has_ended(&self->base)) {
+        socket_sent(&self->send_operation, result, 0);
     } else {
         fall_back(self);
         socket_resend(self, send->sent);
@@ -73,6 +71,7 @@ bool socket_send_zero_copy(struct socket_connection *self)
     }
     transport->pinned_bytes += send->size;
     self->pinned_sends++;
+    SOCKET_MOVE(self, sending, SEND_ZERO_COPY);
     self->queue->zero_copy = &send->operation;
     self->queue->message =
         (struct msghdr){.msg_iov = self->queue->parts, .msg_iovlen = send->count};

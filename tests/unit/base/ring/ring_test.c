@@ -228,8 +228,8 @@ static void a_quiet_send_that_fails_is_no_success_in_an_overflow(void **state)
         crowd[i].polling.done = seen;
         ring_poll_writable(fixture->ring, fds[0], &crowd[i].polling);
     }
-    ring_send_quietly(fixture->ring, fds[1], "abc", 3, &refused.operation);
-    ring_send_quietly(fixture->ring, fds[0], "abc", 3, &whole.operation);
+    ring_send_quietly(fixture->ring, fds[1], &(struct iovec){"abc", 3}, 1, &refused.operation);
+    ring_send_quietly(fixture->ring, fds[0], &(struct iovec){"abc", 3}, 1, &whole.operation);
     while (whole.result == INT32_MIN || refused.result == INT32_MIN)
         ring_turn(fixture->ring, 0);
     assert_int_equal(refused.result, -EPIPE);

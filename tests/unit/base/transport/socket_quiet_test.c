@@ -133,11 +133,11 @@ static void a_send_is_copied_only_after_an_iteration_with_few_events(void **stat
     for (uint32_t i = 0; i <= 2 * RING_QUIET_MAX; i++)
         ring_poll_writable(transport_ring(fixture->transport), fixture->fd, &poll);
     send_in_a_turn(fixture, "one ");
-    assert_int_equal(fixture->transport->used_copies, 0);
+    assert_int_equal(fixture->transport->quiet->used, 0);
     transport_turn(fixture->transport, 0);
     assert_int_equal(fixture->sent, 1);
     send_in_a_turn(fixture, "two");
-    assert_int_not_equal(fixture->transport->used_copies, 0);
+    assert_int_not_equal(fixture->transport->quiet->used, 0);
     connection_finish(fixture->connection);
     assert_string_equal(read_rest(fixture, 0), "one two");
 }
@@ -225,7 +225,7 @@ static void a_copy_waits_for_a_peer_that_has_half_closed_without_a_thread(void *
     send_in_a_turn(fixture, "one");
     assert_waits_quietly(fixture);
     assert_true(count_threads() <= threads);
-    assert_int_not_equal(fixture->transport->used_copies, 0);
+    assert_int_equal(fixture->transport->quiet->used, 0); // a slow peer holds no slot
     connection_finish(fixture->connection);
     assert_string_equal(read_rest(fixture, filler_size), "one");
 }
@@ -242,7 +242,7 @@ static void a_copy_that_waits_learns_of_a_close(void **state)
         assert_true(clock_monotonic_ns() < deadline_ns);
         transport_turn(fixture->transport, 0);
     }
-    assert_int_equal(fixture->transport->used_copies, 0);
+    assert_int_equal(fixture->transport->quiet->used, 0);
 }
 
 static void a_failed_send_ends_the_wait(void **state)
@@ -263,13 +263,14 @@ static void a_break_frees_a_copy_that_waits(void **state)
     fill(fixture);
     send_in_a_turn(fixture, "one");
     transport_turn(fixture->transport, 0);
-    assert_int_not_equal(fixture->transport->used_copies, 0);
+    const struct memory_usage *memory = buffers_usage(transport_buffers(fixture->transport));
+    assert_int_not_equal(memory->used_bytes, 0);
     connection_break(fixture->connection);
     while (transport_usage(fixture->transport).connections > 0) {
         assert_true(clock_monotonic_ns() < deadline_ns);
         transport_turn(fixture->transport, 0);
     }
-    assert_int_equal(fixture->transport->used_copies, 0);
+    assert_int_equal(memory->used_bytes, 0);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)

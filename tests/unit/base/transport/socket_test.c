@@ -331,6 +331,47 @@ static void data_in_the_kernel_counts_as_progress_while_the_peer_reads(void **st
     close(peer);
 }
 
+static uint32_t failures;
+
+static void count_failure(struct connection *connection, enum connection_fault fault)
+{
+    failures++;
+}
+
+// io_uring gives a send up after 128 waits for space. The peer reads all, or leaves half way.
+static void a_long_send_passes_a_tiny_buffer_unless_the_peer_is_gone(void **state)
+{
+    static const struct connection_user sender = {.sent = sent, .failed = count_failure};
+    static uint8_t data[64 * LONG_SIZE], got[LONG_SIZE];
+    for (uint32_t leaves = 0; leaves < 2; leaves++) {
+        struct heard heard;
+        int unused, fds[2];
+        uint32_t released = 0;
+        struct buffer_lent lent = {
+            {.data = data, .uses = 2, .kind = BUFFER_LENT}, count_release, &released};
+        const struct piece halves[] = {{&lent.buffer, 0, sizeof(data) / 2},
+                                       {&lent.buffer, sizeof(data) / 2, sizeof(data) / 2}};
+        create(&heard, &unused);
+        assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds), 0);
+        setsockopt(fds[0], SOL_SOCKET, SO_SNDBUF, &(int){1}, sizeof(int));
+        struct connection *connection = socket_connection_create(heard.transport, fds[0]);
+        connection_use(connection, &sender, NULL);
+        connection_send(connection, halves, 2);
+        for (size_t have = 0; have < sizeof(data) >> leaves;) {
+            transport_turn(heard.transport, 0);
+            assert_int_equal(failures, 0);
+            const ssize_t more = read(fds[1], got, sizeof(got));
+            have += more > 0 ? (size_t)more : 0;
+        }
+        close(fds[1]);
+        while (released + failures == 0)
+            turn(&heard);
+        assert_int_equal(failures, leaves);
+        transport_destroy(heard.transport);
+        close(unused);
+    }
+}
+
 static uint64_t expired_ns;
 
 static void note_expiry(struct connection *connection)
@@ -374,6 +415,7 @@ int main(void)
         cmocka_unit_test(data_in_the_kernel_counts_as_progress_while_the_peer_reads),
         cmocka_unit_test(a_drain_ends_when_all_is_transmitted),
         cmocka_unit_test(a_zero_copy_send_is_repeated_if_refused_and_released_by_a_close),
+        cmocka_unit_test(a_long_send_passes_a_tiny_buffer_unless_the_peer_is_gone),
         cmocka_unit_test(a_long_turn_is_not_charged_to_a_server),
         cmocka_unit_test(spliced_pieces_arrive_in_order_after_a_close),
     };
