@@ -1,6 +1,7 @@
 #include <errno.h>
 #include <netinet/tcp.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/containers/container.h"
@@ -40,6 +41,8 @@ struct listener {
     bool stopped; // by transport_stop_accepting() or listener_retire()
     bool owns_fd;
     bool closed;
+    uint32_t held_count;
+    int held[BATCH_MAX]; // see hold(); the oldest is first
 };
 
 #define FROM(operation, field) CONTAINER_OF(operation, struct listener, field)
@@ -87,8 +90,32 @@ static void close_own_socket(struct listener *listener)
     listener->owns_fd = false;
 }
 
+// A multishot accept cannot check for room, and other workers may have used that up while this one
+// slept. Such a client waits here instead of in the listen queue. Returns false if it cannot. A
+// listener takes at most one descriptor from the process's reserve.
+static bool hold(struct listener *listener, int fd)
+{
+    const uint32_t count = listener->held_count;
+    if (count == BATCH_MAX ||
+        (count > 0 && transport_descriptor_room(listener->transport, DESCRIPTORS_ALL) == 0))
+        return false;
+    listener->held[listener->held_count++] = fd;
+    transport_count_files(listener->transport, 1);
+    return true;
+}
+
+static int take_held(struct listener *listener)
+{
+    const int fd = listener->held[0];
+    memmove(listener->held, listener->held + 1, --listener->held_count * sizeof(fd));
+    transport_count_files(listener->transport, -1);
+    return fd;
+}
+
 static void unlink_listener(struct listener *listener)
 {
+    while (listener->held_count > 0)
+        close(take_held(listener));
     close_own_socket(listener);
     LINK_FIND_AND_REMOVE(listener, &listener->transport->listeners);
     free(listener);
@@ -103,24 +130,6 @@ static bool pauses_for_memory(struct transport *transport)
     if (!transport->full_since_ns)
         transport->full_since_ns = transport->now_ns;
     return transport->now_ns - transport->full_since_ns < FULL_PAUSE_NS;
-}
-
-static void accept_more(struct listener *listener)
-{
-    struct transport *transport = listener->transport;
-    if (listener->accepts || listener->closed || listener->stopped)
-        return;
-    if (listener->socket.retry_ns) {
-        timer_start(&transport->timers, &listener->retry, listener->socket.retry_ns);
-        return;
-    }
-    listener->accepts = true;
-    listener->cancelled = false;
-    listener->again = !pauses_for_memory(transport) && !is_nearly_full(transport);
-    if (listener->again)
-        ring_accept(transport->ring, listener->socket.fd, &listener->accepting);
-    else
-        ring_poll(transport->ring, listener->socket.fd, &listener->accepting);
 }
 
 static void stop_accepting(struct listener *listener)
@@ -181,10 +190,15 @@ static void take(struct listener *listener, int fd)
     const struct listener_user *user = listener->user;
     const struct transport *transport = listener->transport;
     listener->waits_since_ns = 0;
-    if (listener->closed || !user->divert ||
-        transport_descriptor_room(transport, DESCRIPTORS_CLIENT) < DIVERT_ROOM ||
-        !user->divert(listener->context, fd))
-        admit(listener, fd, !listener->again || room_for(transport, DESCRIPTORS_ACCEPTED) > 0);
+    if (!listener->closed && user->divert &&
+        transport_descriptor_room(transport, DESCRIPTORS_CLIENT) >= DIVERT_ROOM &&
+        user->divert(listener->context, fd))
+        return;
+    const bool fits = !listener->again || room_for(transport, DESCRIPTORS_ACCEPTED) > 0;
+    if (!fits && hold(listener, fd))
+        review_accept(listener);
+    else
+        admit(listener, fd, fits);
 }
 
 static enum accept_obstacle find_obstacle(struct listener *listener)
@@ -218,6 +232,39 @@ static void take_batch(struct listener *listener)
     } while (++count < BATCH_MAX && count < room_for(transport, DESCRIPTORS_CLIENT) / 8);
 }
 
+// No other process can serve these clients, so a listener that has stopped does not wait for room.
+static void admit_held(struct listener *listener)
+{
+    while (listener->held_count > 0) {
+        enum accept_obstacle obstacle =
+            listener->stopped ? ACCEPT_POSSIBLE : find_obstacle(listener);
+        if (obstacle != ACCEPT_POSSIBLE) {
+            acceptor_take(&listener->socket, obstacle, listener->transport->now_ns); // it pauses
+            return;
+        }
+        admit(listener, take_held(listener), true);
+    }
+}
+
+static void accept_more(struct listener *listener)
+{
+    struct transport *transport = listener->transport;
+    if (listener->accepts || listener->closed || listener->stopped)
+        return;
+    admit_held(listener);
+    if (listener->socket.retry_ns) {
+        timer_start(&transport->timers, &listener->retry, listener->socket.retry_ns);
+        return;
+    }
+    listener->accepts = true;
+    listener->cancelled = false;
+    listener->again = !pauses_for_memory(transport) && !is_nearly_full(transport);
+    if (listener->again)
+        ring_accept(transport->ring, listener->socket.fd, &listener->accepting);
+    else
+        ring_poll(transport->ring, listener->socket.fd, &listener->accepting);
+}
+
 // If a wake-up has met our cancellation, the other process sees that connection late: see
 // transports_share_sockets().
 static void empty_queue(struct listener *listener)
@@ -228,6 +275,7 @@ static void empty_queue(struct listener *listener)
             break;
         take(listener, fd);
     }
+    admit_held(listener);
     close_own_socket(listener);
 }
 
@@ -339,6 +387,7 @@ bool transport_stop_accepting(struct transport *transport)
     for (struct listener *listener = transport->listeners; listener; listener = listener->next) {
         listener->stopped = true;
         stop_accepting(listener);
+        admit_held(listener);
         has_stopped &= !listener->accepts;
     }
     return has_stopped;

@@ -142,6 +142,51 @@ static void a_client_waits_if_others_have_taken_the_descriptors(void **state)
     close(fd);
 }
 
+// The worker has no turn between the loss of its room and the clients, so its accept takes them.
+static void clients_of_a_sleeping_worker_wait_for_room(void **state)
+{
+    static const struct listener_user user = {.accepted = accepted, .refused = refused};
+    static const struct {
+        enum descriptor_use used_up;
+        uint32_t refused;
+        bool stops;
+    } rows[] = {{DESCRIPTORS_WORK, 0, false},
+                {DESCRIPTORS_WORK, 0, true},
+                {DESCRIPTORS_ALL, 1, false}}; // the reserve is for the operator
+    const struct transport_options options = {.connections = 16384, .memory_bytes = 4U << 20};
+    for (size_t row = 0; row < sizeof(rows) / sizeof(rows[0]); row++) {
+        char errbuf[RING_WHY_SIZE];
+        struct transport_address address;
+        int fd = listen_anywhere(&address), clients[2];
+        struct transport *transport;
+        struct listener *listener;
+        struct seen seen = {.accepted = 0};
+        assert_int_equal(transport_create(&options, &transport, errbuf), ERROR_NONE);
+        assert_int_equal(transport_listen(transport, fd, &user, &seen, &listener), ERROR_NONE);
+        turn(transport);
+        const int taken = (int)transport_descriptor_room(transport, rows[row].used_up);
+        transport_count_files(transport, taken);
+        for (size_t i = 0; i < 2; i++) {
+            clients[i] = socket(AF_UNIX, SOCK_STREAM, 0);
+            assert_return_code(connect(clients[i], &address.socket.any, address.size), errno);
+        }
+        turn(transport);
+        assert_int_equal(seen.accepted, 0);
+        assert_int_equal(seen.refused, rows[row].refused);
+        if (rows[row].stops)
+            transport_stop_accepting(transport);
+        else
+            transport_count_files(transport, -taken);
+        while (seen.accepted + seen.refused < 2)
+            turn(transport);
+        assert_int_equal(seen.refused, rows[row].refused);
+        transport_destroy(transport);
+        close(clients[0]);
+        close(clients[1]);
+        close(fd);
+    }
+}
+
 // The first transport gets the only wake-up, and never turns again.
 static void a_connection_outlives_the_process_that_it_woke(void **state)
 {
@@ -203,6 +248,7 @@ int main(void)
         cmocka_unit_test(who_finds_no_room_waits_for_it),
         cmocka_unit_test(accepting_pauses_while_memory_is_full),
         cmocka_unit_test(a_client_waits_if_others_have_taken_the_descriptors),
+        cmocka_unit_test(clients_of_a_sleeping_worker_wait_for_room),
         cmocka_unit_test(a_connection_outlives_the_process_that_it_woke),
         cmocka_unit_test(a_retired_listener_admits_its_queue_and_closes_its_socket),
     };
