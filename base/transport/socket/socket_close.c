@@ -4,6 +4,7 @@
 #include <errno.h>
 
 #include "base/transport/socket/socket_priv.h"
+#include "base/transport/socket/unframed.h"
 
 static void closed(struct ring_operation *operation, int32_t result, uint32_t flags)
 {
@@ -48,6 +49,14 @@ void socket_set_reset(struct socket_connection *self, bool resets)
     self->resets = resets;
     const struct linger linger = {.l_onoff = resets};
     setsockopt(self->fd, SOL_SOCKET, SO_LINGER, &linger, sizeof(linger));
+}
+
+// Many TLS clients accept a FIN without close_notify, so they need the reset too.
+void connection_mark_unframed(struct connection *connection)
+{
+    struct socket_connection *self = socket_find(connection);
+    if (self)
+        socket_set_reset(self, true);
 }
 
 static bool closes_in_order(const struct socket_connection *self)

@@ -218,8 +218,6 @@ void socket_owe_sent(struct socket_connection *self);
 void socket_note_spliced(struct socket_connection *self, uint32_t size);
 // Releases the first `count` pieces of the queue.
 void socket_release_queue(struct socket_connection *self, uint32_t count);
-// A zero-copy send has taken only `size` bytes. An ordinary one sends the rest, or gets the error.
-void socket_resend(struct socket_connection *self, uint32_t size);
 
 // socket_quiet.c
 

@@ -241,14 +241,6 @@ static void start_send(struct socket_connection *self)
         send_by_ring(self);
 }
 
-void socket_resend(struct socket_connection *self, uint32_t size)
-{
-    SOCKET_MOVE(self, sending, SEND_IDLE);
-    self->in_flight = 0;
-    advance_queue(self, size);
-    start_send(self);
-}
-
 void socket_send_queue(struct socket_connection *self)
 {
     if (self->queue) {

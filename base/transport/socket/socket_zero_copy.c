@@ -35,19 +35,17 @@ static void notified(struct ring_operation *operation, int32_t was_copied, uint3
     socket_owe_sent(self); // the user, a FIN or a close may have waited for this
 }
 
-// An old kernel, a Unix socket and the locked memory limit all show as a failed send.
+// An old kernel, a Unix socket and the locked memory limit all show as a failed send. So any
+// failure counts as a short send, and an ordinary one sends the rest.
 static void sent(struct ring_operation *operation, int32_t result, uint32_t flags)
 {
     struct pinned_send *send = (struct pinned_send *)operation;
     struct socket_connection *self = send->socket;
     operation->done = notified;
     send->sent = result > 0 ? (uint32_t)result : 0;
-    if (send->sent == send->size || socket_is_going(self) || connection_has_ended(&self->base)) {
-        socket_sent(&self->send_operation, result, 0);
-    } else {
+    if (send->sent < send->size)
         fall_back(self);
-        socket_resend(self, send->sent);
-    }
+    socket_sent(&self->send_operation, (int32_t)send->sent, 0);
     if (!(flags & RING_MORE))
         notified(operation, 0, 0);
 }
