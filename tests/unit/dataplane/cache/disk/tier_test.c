@@ -76,7 +76,7 @@ static int set_up(void **state)
     memory = 6 * MIB;
     (void)snprintf(path, sizeof(path), "tier-%d.cache", getpid());
     (void)snprintf(copy_path, sizeof(copy_path), "tier-%d.copy", getpid());
-    assert_int_equal(ring_create(&(struct ring_options){256, 512, NULL}, &ring, why), ERROR_NONE);
+    assert_int_equal(ring_create(&(struct ring_options){256, 512, 0, 0}, &ring, why), ERROR_NONE);
     start(DISK_SIZE);
     return 0;
 }
