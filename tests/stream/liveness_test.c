@@ -460,6 +460,66 @@ static void a_relay_ends_with_a_dead_peer_and_outlasts_a_slow_one(void **unused)
     rig_relay(slow, slow_server, "still here");
 }
 
+// Stands for a host that has forgotten the connection, and resets a keepalive probe.
+static void vanish(int fd)
+{
+    const struct linger at_once = {.l_onoff = 1};
+    assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof(at_once)), 0);
+    close(fd);
+}
+
+static void a_relay_ends_with_a_side_that_finished_and_vanished(void **unused)
+{
+    static char reply[32768];
+    configure("protocol: tcp,", "");
+    const int client = keep(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    setsockopt(client, SOL_SOCKET, SO_RCVBUF, &(int){4096}, sizeof(int));
+    assert_int_equal(connect(client, (struct sockaddr *)&web, sizeof(web)), 0);
+    const int server = rig_accept(&rig, NULL);
+    assert_int_equal(send(server, reply, sizeof(reply), 0), sizeof(reply));
+    assert_int_equal(shutdown(server, SHUT_WR), 0);
+    RIG_AWAIT(far_end_of(server).tcpi_state == TCP_CLOSE_WAIT);
+    rig_outlast_ms(&rig, 60000);
+    rig_relay(client, server, "a half-closed side still reads");
+    vanish(server);
+    rig_outlast_ms(&rig, 60000);
+    assert_int_equal(content_count(STREAM_REFUSALS, REFUSAL_SERVER_GONE), 0); // the client is owed
+    size_t got = 0;
+    for (ssize_t size; (size = recv(client, reply, sizeof(reply), 0)) > 0;)
+        got += (size_t)size;
+    assert_int_equal(got, sizeof(reply));
+    RIG_AWAIT(far_end_of(client).tcpi_unacked == 0);
+    rig_outlast_ms(&rig, 6000);
+    content_await(STREAM_REFUSALS, REFUSAL_SERVER_GONE, 1);
+}
+
+static uint64_t count_gone(void)
+{
+    return content_count(STREAM_REFUSALS, REFUSAL_CLIENT_GONE) +
+           content_count(STREAM_REFUSALS, REFUSAL_SERVER_GONE);
+}
+
+// Neither side is read, because the other cannot take more. So neither reports its failed send.
+static void a_relay_ends_when_both_blocked_sides_are_dead(void **unused)
+{
+    static const char block[65536];
+    configure("protocol: tcp,", "");
+    const int client = connect_client(), server = rig_accept(&rig, NULL);
+    // The worker's sockets fill up without its knowledge, and then its own sends have to wait.
+    const int fds[] = {far_fd_of(client), far_fd_of(server), client, server};
+    for (size_t i = 0; i < 4; i++) {
+        setsockopt(fds[i], SOL_SOCKET, SO_SNDBUF, &(int){4096}, sizeof(int));
+        while (send(fds[i], block, sizeof(block), MSG_DONTWAIT) > 0 || !rig_is_held_up(fds[i]))
+            continue;
+    }
+    rig_outlast_ms(&rig, 60000);
+    assert_int_equal(count_gone(), 0);
+    vanish(client);
+    vanish(server);
+    rig_outlast_ms(&rig, 6000);
+    RIG_AWAIT(count_gone() == 1);
+}
+
 static void a_quiet_relay_lasts_an_hour(void **unused)
 {
     configure("protocol: tcp,", "");
@@ -492,6 +552,8 @@ int main(int argc, char **argv)
         TEST(uploads_behind_a_lost_segment_outlast_one_timeout),
         TEST(sending_to_a_client_does_not_postpone_its_ping),
         TEST(a_relay_ends_with_a_dead_peer_and_outlasts_a_slow_one),
+        TEST(a_relay_ends_with_a_side_that_finished_and_vanished),
+        TEST(a_relay_ends_when_both_blocked_sides_are_dead),
         TEST(a_quiet_relay_lasts_an_hour),
     };
     if (argc > 1)

@@ -1,7 +1,12 @@
 #include "dataplane/stream/proxy/relay.h"
 
+#include "base/os/clock.h"
 #include "base/transport/accept/descriptor_queue.h"
 #include "base/transport/socket/unframed.h"
+
+// Nothing reports the end of a socket that is not being read. io_uring cannot wait for it either,
+// because the peer's FIN ends every poll. So the relay looks for it at this interval.
+#define DEAD_CHECK_NS (5 * NANOSECONDS_PER_SECOND)
 
 static struct relay_side *other(struct relay_side *side)
 {
@@ -19,7 +24,7 @@ static void end(struct relay_side *side, enum relay_end how, struct connection_f
     for (uint32_t i = 0; i < 2; i++) {
         struct relay_side *it = &relay->sides[i];
         // Who said all it had may break for what it is told later: the other side gets the rest.
-        if (how == RELAY_FAILED && !other(it)->finished)
+        if ((how == RELAY_FAILED || how == RELAY_DEAD) && !other(it)->finished)
             connection_break(it->connection);
         else
             connection_close(it->connection, how == RELAY_IDLE);
@@ -40,6 +45,38 @@ static void put_off(struct relay *relay)
                           transport_now_ns(relay->transport) + relay->idle_ns);
 }
 
+// The client's deadline is the idle time, and the server's is this check.
+static void plan_dead_check(struct relay *relay)
+{
+    struct connection *member = relay->sides[1].connection;
+    if (member->deadline_ns == 0)
+        connection_expire(relay->transport, member,
+                          transport_now_ns(relay->transport) + DEAD_CHECK_NS);
+}
+
+static bool is_read(const struct relay_side *side)
+{
+    return side->connection->receives && !side->finished;
+}
+
+// A side that has not finished may have unread bytes, which a live other side must get first.
+static bool is_dead(struct relay_side *side)
+{
+    struct connection *to = other(side)->connection;
+    return !is_read(side) && connection_has_ended(side->connection) &&
+           ((side->finished && connection_unacknowledged(to) == 0) || connection_has_ended(to));
+}
+
+static void check_dead(struct relay *relay)
+{
+    struct relay_side *client = &relay->sides[0], *member = &relay->sides[1];
+    struct relay_side *dead = is_dead(client) ? client : is_dead(member) ? member : NULL;
+    if (dead)
+        end(dead, RELAY_DEAD, (struct connection_failure){.fault = CONNECTION_RESET});
+    else if (!is_read(client) || !is_read(member))
+        plan_dead_check(relay);
+}
+
 static void connected(struct connection *connection)
 {
 }
@@ -55,8 +92,10 @@ static void received(struct connection *connection, struct piece piece)
               piece.size);
     side->bytes += piece.size;
     connection_send(to, &piece, 1);
-    if (connection_room(to) == 0 || to->blocked || connection_queued(to) >= WINDOW_MAX)
+    if (connection_room(to) == 0 || to->blocked || connection_queued(to) >= WINDOW_MAX) {
         connection_receive(connection, false);
+        plan_dead_check(side->relay);
+    }
     put_off(side->relay);
 }
 
@@ -76,10 +115,12 @@ static void finished(struct connection *connection)
 {
     struct relay_side *side = connection->context;
     side->finished = true;
-    if (other(side)->finished)
+    if (other(side)->finished) {
         end(side, RELAY_FINISHED, no_failure);
-    else
-        connection_finish(other(side)->connection);
+        return;
+    }
+    connection_finish(other(side)->connection);
+    plan_dead_check(side->relay);
 }
 
 static void failed(struct connection *connection, enum connection_fault fault)
@@ -90,6 +131,10 @@ static void failed(struct connection *connection, enum connection_fault fault)
 static void expired(struct connection *connection)
 {
     struct relay_side *side = connection->context;
+    if (side == &side->relay->sides[1]) {
+        check_dead(side->relay);
+        return;
+    }
     bool goes_on = connection_progresses(connection);
     if (connection_progresses(other(side)->connection) || goes_on)
         put_off(side->relay);

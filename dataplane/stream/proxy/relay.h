@@ -10,6 +10,7 @@ struct relay;
 enum relay_end {
     RELAY_FINISHED, // both sides said all they had
     RELAY_FAILED,   // one side broke
+    RELAY_DEAD,     // a side that was not being read has ended, and no data can pass any more
     RELAY_IDLE,     // nothing came for the idle time
 };
 

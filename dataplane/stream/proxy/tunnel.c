@@ -62,6 +62,7 @@ static enum refusal refusal_of(const struct tunnel *tunnel, enum relay_end how, 
     case RELAY_IDLE:
         return REFUSAL_IDLE;
     case RELAY_FAILED:
+    case RELAY_DEAD:
         break;
     }
     if (fault == CONNECTION_NO_RESOURCES)
