@@ -143,7 +143,7 @@ static void step_of_user(void)
     } else if (choice == 23) {
         run.awaits_sent |= connection_await_drain(connection);
     } else if (choice == 24 && !run.was_told_finished && !socket_has_unsent(run.socket)) {
-        connection->hears_first = !run.has_finished;
+        connection->hears_first = !run.has_finished && !connection->drains; // its peek takes errors
         give(100);
     } else if (choice == 25 && below(4) == 0) {
         run.has_finished = true;
