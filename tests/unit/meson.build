@@ -82,6 +82,8 @@ unit_tests = [
   {'dir': 'base/transport', 'prefix': 'transport_', 'deps': [transport_dep],
     'shared': ['client_hello', 'gather', 'handshake_queue', 'listener', 'scratch', 'socket',
       'socket_quiet', 'splice', 'tls']},
+  {'dir': 'base/transport', 'prefix': 'transport_', 'deps': [transport_dep],
+    'separate': ['socket_state'], 'link_args': ['-Wl,--wrap=malloc'], 'timeout': 120},
 
   {'dir': 'storage/device', 'deps': [device_dep],
     'shared': ['cache', 'file'],
