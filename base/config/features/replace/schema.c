@@ -21,7 +21,7 @@ static const struct schema_field string_fields[] = {
 };
 
 static const struct schema_record string_record = {
-    .name = "replaced string",
+    .name = "replaced-string",
     .path = "routes[].replace-text.strings[]",
     RECORD(config_replace_string, string_fields),
     .unnamed = true,
