@@ -233,8 +233,8 @@ scenes:
   ^backends\.(hash-by|balancer): {hash-name: null, hash-by: path}
   ^backends\.max-(requests|connections)|total-connections:
     {total-requests: null, servers: [{address: "127.0.0.1:9001"}]}
-  ^backends\.discover: {/backends.discover: {dns: alpha.test, port: 9001}}
-  ^pools\.discover: {/pools.discover: {dns: alpha.test, port: 9001}}
+  ^backends\.discover\b: {/backends.discover: {dns: alpha.test, port: 9001}}
+  ^pools\.discover\b: {/pools.discover: {dns: alpha.test, port: 9001}}
   \.discover\.(srv|file): {dns: null, port: null}
   \.health\.: {check: http}
   \.health\.(send|expect): {check: tcp}
