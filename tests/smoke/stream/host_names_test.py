@@ -59,11 +59,13 @@ class HostNames(StreamTest):
             publish(OTHER)
             for path, connections in idle.items():
                 # The old process closes a connection after one more response.
+                seen = []
                 for connection in connections:
-                    if (address := ask(connection, path)) == OTHER:
+                    seen.append(ask(connection, path))
+                    if seen[-2:] == [OTHER] * 2:  # so the servers do not just take turns
                         break
-                    time.sleep(0.4)
-                self.assertEqual(OTHER, address, path)
+                    time.sleep(0.3)
+                self.assertEqual([OTHER] * 2, seen[-2:], path)
                 for connection in connections:
                     connection.close()
 
@@ -75,7 +77,7 @@ class HostNames(StreamTest):
             listeners=[{"name": "web", "address": f"{HOST}:{PLAIN}"}],
             routes=[{"paths": [f"/{name}"], "backend": name} for name in ("named", "found")],
             backends=[{"name": "named", "servers": [f"app.test.:{ORIGIN}"]},
-                      {"name": "found", "discover": discover}]))
+                      {"name": "found", "balancer": "round-robin", "discover": discover}]))
         plane.under = with_resolv_conf(self.lab)
         self.addCleanup(harness.assert_clean_end, plane)
         plane.start(resolved=False)
@@ -85,7 +87,7 @@ class HostNames(StreamTest):
                 for path in ("/named", "/found")}
         self.assertEqual({HOST}, {ask(each, path) for path in idle for each in idle[path]})
         with upgraded(plane, deploy):
-            self.assertEqual(OTHER.encode(), request_once("/found").body)
+            wait_until(lambda: request_once("/found").body == OTHER.encode(), 30, "the new process")
 
 
 if __name__ == "__main__":
