@@ -245,8 +245,8 @@ groups:
             `weirctl show status` has the data plane's budgets.
       - alert: WeirWorkersLate
         expr: |
-          rate(weir_stream_late_milliseconds_total[5m]) > 100
-          or rate(weir_worker_late_milliseconds_total[5m]) > 100
+          rate(weir_stream_late_seconds_total[5m]) > 0.1
+          or rate(weir_worker_late_seconds_total[5m]) > 0.1
         for: 5m
         labels: {severity: warning}
         annotations:

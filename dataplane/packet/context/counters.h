@@ -252,7 +252,7 @@
       "TSC cycles spent in poll loop iterations that found work.")                                 \
     X(COUNTER_CYCLES, cycles, "weir_worker_cycles_total", STATS_COUNTER, 1,                        \
       "TSC cycles since a worker started, including sleep.")                                       \
-    X(COUNTER_LATE, late_ms, "weir_worker_late_milliseconds_total", STATS_COUNTER, 1,              \
+    X(COUNTER_LATE, late_s, "weir_worker_late_seconds_total", STATS_COUNTER, 1,                    \
       "Time in poll loop iterations that took over 50 ms.")                                        \
     X(COUNTER_FLOWS, flows, "weir_worker_flows", STATS_GAUGE, 1,                                   \
       "Entries in use in a worker's flow table. A NAT flow uses two.")

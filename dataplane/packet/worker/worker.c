@@ -233,8 +233,10 @@ static void account(struct worker *worker, uint64_t began_tsc, uint32_t packets)
     stats_add(counters->turns, 1);
     stats_set(counters->cycles, now_tsc - worker->started_tsc);
     stats_set(counters->flows, flow_table_used(worker->stage.flows));
-    if (unlikely(now_tsc - began_tsc > LATE_TURN_MS * worker->cycles_per_ms))
-        stats_add(counters->late_ms, (now_tsc - began_tsc) / worker->cycles_per_ms);
+    if (unlikely(now_tsc - began_tsc > LATE_TURN_MS * worker->cycles_per_ms)) {
+        worker->late_ms += (now_tsc - began_tsc) / worker->cycles_per_ms;
+        stats_set(counters->late_s, worker->late_ms / 1000);
+    }
     if (packets == 0) {
         stats_add(counters->empty_turns, 1);
         return;

@@ -74,6 +74,7 @@ struct worker {
     _Atomic(struct ban_reader *) bans; // writer: the main thread, once; NULL: there are none
     uint64_t started_tsc; // the same for all workers, which share the times of affinities
     uint64_t cycles_per_ms;
+    uint64_t late_ms;          // in iterations that took too long
     uint32_t idle_turns;       // since something came
     uint32_t rotated_ms;       // when FullNAT's ports last followed the clock
     uint32_t swept_ms;         // when it last looked for what has expired

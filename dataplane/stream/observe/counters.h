@@ -242,7 +242,7 @@ enum ledger_kind {
       1, "Records handed to the access log.")                                                      \
     X(STREAM_LOG_LOST, LEDGER_KINDS, 1, true, "weir_access_log_lost_total", STATS_COUNTER, 1,      \
       "Access log records dropped because the destination was slow, full or failed.")              \
-    X(STREAM_LATE, LEDGER_KINDS, 1, true, "weir_stream_late_milliseconds_total", STATS_COUNTER, 1, \
+    X(STREAM_LATE, LEDGER_KINDS, 1, true, "weir_stream_late_seconds_total", STATS_COUNTER, 1,      \
       "Time in iterations of a stream worker's loop that took over 50 ms, without their sleep.")
 
 enum stream_counter {
@@ -285,7 +285,7 @@ struct transport_counts {
 struct worker_counts {
     uint64_t small_buffers, large_buffers, memory_bytes, reserved_bytes, limit_bytes;
     uint64_t log_records, log_lost;
-    uint64_t late_ms;
+    uint64_t late_s;
 };
 
 struct buffering_counts {

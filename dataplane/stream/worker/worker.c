@@ -172,18 +172,23 @@ static void publish_counts(struct stream_worker *worker)
     stats_set(&counts->limit_bytes, usage->limit_bytes);
 }
 
+struct lateness {
+    uint64_t total_ns;
+    uint64_t repaid_ns; // when the earlier late turns will have fallen to their share of the time
+};
+
 // A request's own times begin when the worker reads it, so they lack the wait for the worker.
-// `*repaid_ns` is when the earlier late turns will have fallen to their share of the time.
-static void measure_turn(struct stream_worker *worker, uint64_t *repaid_ns)
+static void measure_turn(struct stream_worker *worker, struct lateness *late)
 {
     const uint64_t woke_ns = transport_now_ns(worker->transport), now_ns = clock_coarse_ns();
     if (now_ns < woke_ns + LATE_TURN_NS)
         return;
-    stats_add(&worker->counters.worker->late_ms, (now_ns - woke_ns) / NANOSECONDS_PER_MILLISECOND);
-    *repaid_ns = min_u64(max_u64(*repaid_ns, now_ns) + (LATE_SHARE * (now_ns - woke_ns)),
-                         now_ns + (2 * LATE_WINDOW_NS));
+    late->total_ns += now_ns - woke_ns;
+    stats_set(&worker->counters.worker->late_s, late->total_ns / NANOSECONDS_PER_SECOND);
+    late->repaid_ns = min_u64(max_u64(late->repaid_ns, now_ns) + (LATE_SHARE * (now_ns - woke_ns)),
+                              now_ns + (2 * LATE_WINDOW_NS));
     const struct failure failure = {.ending = {.cause = CAUSE_LATE_TURN, .phase = PHASE_REQUEST}};
-    if (*repaid_ns > now_ns + LATE_WINDOW_NS)
+    if (late->repaid_ns > now_ns + LATE_WINDOW_NS)
         recent_add_failure(worker->counters.recent, &failure, now_ns);
 }
 
@@ -202,7 +207,8 @@ static void *run(void *argument)
     publish_counts(worker);
     sem_post(&worker->done);
     struct memory_watch watch = {.next_ns = 0};
-    uint64_t until_ns = UINT64_MAX, repaid_ns = 0;
+    struct lateness late = {.total_ns = 0};
+    uint64_t until_ns = UINT64_MAX;
     while (!atomic_load_explicit(&worker->stop_ns, memory_order_acquire)) {
         until_ns = turn(worker, until_ns);
         adopt_next(worker);
@@ -221,7 +227,7 @@ static void *run(void *argument)
         proxy_share_datagrams(worker->proxy, retires || atomic_load(&worker->awaits_takeover));
         if (retires)
             retire(worker);
-        measure_turn(worker, &repaid_ns);
+        measure_turn(worker, &late);
     }
     adopt_next(worker);
     finish(worker);

@@ -376,7 +376,7 @@ class Incidents(harness.LabTest):
                 scene.plane.process.signal(signal.SIGSTOP)
                 time.sleep(0.2)
                 scene.plane.process.signal(signal.SIGCONT)
-            return scene.scrape()['weir_stream_late_milliseconds_total{plane="stream"}'] > 4000
+            return scene.scrape()['weir_stream_late_seconds_total{plane="stream"}'] >= 4
         start_with_tls(scene)
         scene.is_starved = True
         context = ssl.create_default_context(cafile=scene.authority.file)
