@@ -44,6 +44,10 @@ json_t *discovery_save(const struct discovery *discovery);
 // Puts the current servers into a watched configuration that does not run yet. ERROR_NO_MEMORY.
 enum error discovery_fill(struct discovery *discovery, struct config *config);
 
+// Gives the index of a source's pool or backend in the running configuration, or CONFIG_NONE.
+// Returns false after the last source.
+bool discovery_group_at(const struct discovery *discovery, uint32_t index, uint32_t *group);
+
 // Returns why the source of a group gives it no server, or NULL if it gives some. The text is
 // borrowed until the next call of this module. Call it after discovery_fill().
 const char *discovery_shortage(const struct discovery *discovery, const struct config *config,

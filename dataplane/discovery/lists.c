@@ -35,6 +35,14 @@ enum error discovery_fill(struct discovery *discovery, struct config *config)
     return ERROR_NONE;
 }
 
+bool discovery_group_at(const struct discovery *discovery, uint32_t index, uint32_t *group)
+{
+    if (index >= discovery->count)
+        return false;
+    *group = discovery->sources[index]->group;
+    return true;
+}
+
 const char *discovery_shortage(const struct discovery *discovery, const struct config *config,
                                uint32_t group)
 {

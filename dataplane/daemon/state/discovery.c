@@ -255,13 +255,13 @@ void daemon_discovery_settle(struct daemon *daemon)
 json_t *daemon_discovery_checked(const struct daemon *daemon)
 {
     json_t *groups = json_object();
-    for (uint32_t i = 0; i < config_group_count(daemon->config); i++) {
-        const struct config_group group = config_group_at(daemon->config, i);
+    for (uint32_t i = 0, group; discovery_group_at(daemon->discovery.sources, i, &group); i++) {
         uint32_t count = 0;
-        if (!group.is_checked || !config_discovers(group.discover))
+        if (group == CONFIG_NONE || !config_group_at(daemon->config, group).is_checked)
             continue;
-        struct config_found *found = config_found_in(daemon->config, i, &count);
-        json_object_set_new(groups, group.name, config_found_to_json(found, count));
+        struct config_found *found = config_found_in(daemon->config, group, &count);
+        json_object_set_new(groups, config_group_at(daemon->config, group).name,
+                            config_found_to_json(found, count));
         free(found);
     }
     return groups;
