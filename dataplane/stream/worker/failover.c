@@ -127,17 +127,18 @@ static void update(struct health_table *health, const struct candidates *of,
 }
 
 void streams_choose_active(struct streams *streams, const struct config *config,
-                           const struct placement *placement)
+                           const struct placement *placement, uint32_t backend,
+                           uint32_t first_server)
 {
-    struct candidates of = {
-        .config = config, .placement = placement, .slots = placement->slots[LEDGER_SERVER]};
-    for (uint32_t i = 0; i < config->backend_count; i++) {
-        of.backend = &config->backends[i];
-        update(ledger_health(streams->ledger), &of,
-               &placement->active[placement->slots[LEDGER_BACKEND][i]]);
-        streams->has_resets |= of.backend->reset_connections != CONFIG_RESET_NEVER;
-        of.slots += of.backend->server_count;
-    }
+    const struct candidates of = {.config = config,
+                                  .backend = &config->backends[backend],
+                                  .placement = placement,
+                                  .slots = placement->slots[LEDGER_SERVER] + first_server};
+    update(ledger_health(streams->ledger), &of,
+           &placement->active[placement->slots[LEDGER_BACKEND][backend]]);
+    streams->has_resets |= of.backend->reset_connections != CONFIG_RESET_NEVER;
+    for (uint32_t i = 0; i < of.backend->server_count; i++)
+        streams->has_voters |= of.backend->servers[i].elected_by != CONFIG_NONE;
 }
 
 const char *streams_active_server(const struct streams *streams, uint32_t backend,

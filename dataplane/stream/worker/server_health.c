@@ -19,18 +19,31 @@ static uint32_t server_slot(const void *context, uint32_t index, bool *enabled)
     return slot;
 }
 
+static void review(struct streams *streams, const struct config_backend *backend,
+                   const struct placement *placement, uint32_t first_server)
+{
+    struct backend_slots of = {.backend = backend,
+                               .placement = placement,
+                               .slots = placement->slots[LEDGER_SERVER] + first_server};
+    if (backend->health.check != CONFIG_HEALTH_NONE)
+        health_review(ledger_health(streams->ledger), backend->server_count, server_slot, &of);
+}
+
+// A choice may depend on the review of a later backend, whose servers vote.
 void streams_review_health(struct streams *streams, const struct config *config,
                            const struct placement *placement)
 {
-    struct backend_slots of = {.placement = placement, .slots = placement->slots[LEDGER_SERVER]};
-    for (uint32_t i = 0; i < config->backend_count; i++) {
-        of.backend = &config->backends[i];
-        if (of.backend->health.check != CONFIG_HEALTH_NONE)
-            health_review(ledger_health(streams->ledger), of.backend->server_count, server_slot,
-                          &of);
-        of.slots += of.backend->server_count;
-    }
-    streams_choose_active(streams, config, placement);
+    const struct config_backend *backends = config->backends;
+    for (uint32_t i = 0, first = 0; i < config->backend_count; first += backends[i++].server_count)
+        review(streams, &backends[i], placement, first);
+    for (uint32_t i = 0, first = 0; i < config->backend_count; first += backends[i++].server_count)
+        streams_choose_active(streams, config, placement, i, first);
+}
+
+void streams_review_backend(struct streams *streams, uint32_t backend, uint32_t first_server)
+{
+    review(streams, &streams->config->backends[backend], streams->placement, first_server);
+    streams_choose_active(streams, streams->config, streams->placement, backend, first_server);
 }
 
 static void track_backend(struct streams *streams, const struct config_backend *backend,

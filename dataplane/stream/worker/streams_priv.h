@@ -32,6 +32,7 @@ struct streams {
     int spill_fd;                             // owned, or -1; see struct streams_handover
     bool spills;                              // the log was given to a successor
     bool has_resets;                          // a backend has or had `reset-connections`
+    bool has_voters;                          // a server has or had `elected-by`
     uint64_t states_due_ns;                   // for streams_publish_states()
     struct published_state {
         const char *state; // in the metric's label; NULL: it has none
@@ -62,10 +63,15 @@ void streams_retrack_backend(struct streams *streams, const struct config_backen
 // Decides which new servers wait for their first health check.
 void streams_review_health(struct streams *streams, const struct config *config,
                            const struct placement *placement);
+// The same for one backend of the running configuration, whose servers begin at `first_server`.
+// With `streams->has_voters`, its change can affect other backends too.
+void streams_review_backend(struct streams *streams, uint32_t backend, uint32_t first_server);
 
-// failover.c: chooses the active servers. Call it after every change of health or of a drain.
+// failover.c: chooses a backend's active server. Call it after every change of health or of a
+// drain.
 void streams_choose_active(struct streams *streams, const struct config *config,
-                           const struct placement *placement);
+                           const struct placement *placement, uint32_t backend,
+                           uint32_t first_server);
 // Makes the workers apply `reset-connections`. They must have adopted the newest configuration.
 void streams_reset_unusable(struct streams *streams);
 

@@ -51,13 +51,17 @@ static enum error prepare_worker(struct streams *streams, uint32_t worker, struc
 static void commit(struct streams *streams, const struct batch *batch, const uint32_t *before)
 {
     const struct config *config = streams->config;
-    for (uint32_t i = 0; i < config->backend_count; i++) {
+    for (uint32_t i = 0, first = 0; i < config->backend_count; i++) {
         if (batch->placements[i])
             streams_retrack_backend(streams, &config->backends[i], batch->placements[i], before,
                                     batch->counts[i]);
+        if (batch->placements[i] && !streams->has_voters)
+            streams_review_backend(streams, i, first);
         before += batch->placements[i] ? batch->counts[i] : config->backends[i].server_count;
+        first += config->backends[i].server_count;
     }
-    streams_review_health(streams, config, streams->placement);
+    if (streams->has_voters)
+        streams_review_health(streams, config, streams->placement);
     streams_hand_out(streams, batch->changes);
     for (uint32_t i = 0, first = 0; i < config->backend_count; i++) {
         if (batch->placements[i])
