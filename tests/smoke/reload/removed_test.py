@@ -46,7 +46,8 @@ def series(scene):
 
 class Removed(harness.LabTest):
     def check(self, scene, fresh, added, use):
-        wait_until(lambda: any("_state{" in each for each in series(scene)), 30, "the states")
+        wait_until(lambda: re.search(r"weir_(member|server)_state\{", scene.metrics()), 30,
+                   "the states")
         expected = series(scene)
         scene.plane.reload(added)
         is_alive = use()
