@@ -52,7 +52,8 @@ enum other_role *other_roles_find(const struct targets *targets)
     const struct config *config = targets_config(targets);
     const uint32_t backends = config ? config->backend_count : 0;
     bool *votes = calloc(backends + 1, sizeof(*votes));
-    const struct target **writers = (const struct target **)calloc(count + 1, sizeof(*writers));
+    const struct target **writers =
+        (const struct target **)calloc(count + 1, sizeof(const struct target *));
     enum other_role *roles = votes && writers ? calloc(count + 1, sizeof(*roles)) : NULL;
     for (uint32_t i = 0; roles && i < backends; i++) {
         const struct config_backend *backend = &config->backends[i];
