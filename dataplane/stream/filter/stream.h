@@ -107,7 +107,7 @@ struct http_stream {
     // configuration.
     FIELD_GROUP(stream_once, once,
         struct http_stream_times times;
-        uint64_t deadline_ns; // for the whole response, or DEADLINE_NONE; a reroute sets it anew
+        uint64_t deadline_ns; // for the whole response, or DEADLINE_NONE; a reroute sets it again
         const struct receipts *receipts; // from an older configuration, or NULL
         const struct attempt *attempt;   // the servers that were tried
         char *attempts;                  // owned: see attempt_list_add()
