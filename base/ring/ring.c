@@ -329,10 +329,12 @@ void ring_buffers_give(struct ring_buffers *buffers, uint32_t number, uint8_t *m
     io_uring_buf_ring_advance(buffers->shared, 1);
 }
 
-void ring_accept(struct ring *ring, int fd, struct ring_operation *operation)
+void ring_accept(struct ring *ring, int fd, bool is_multishot, struct ring_operation *operation)
 {
-    io_uring_prep_multishot_accept(next_entry(ring, operation), fd, NULL, NULL,
-                                   SOCK_NONBLOCK | SOCK_CLOEXEC);
+    struct io_uring_sqe *entry = next_entry(ring, operation);
+    io_uring_prep_accept(entry, fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    if (is_multishot)
+        entry->ioprio |= IORING_ACCEPT_MULTISHOT;
 }
 
 void ring_connect(struct ring *ring, int fd, const struct sockaddr *address, socklen_t size,

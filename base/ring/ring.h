@@ -93,8 +93,8 @@ static inline uint32_t ring_flags_buffer(uint32_t flags)
     return flags >> 16;
 }
 
-// Accepts connections until an error ends it. `result` is a new non-blocking socket.
-void ring_accept(struct ring *ring, int fd, struct ring_operation *operation);
+// Accepts one connection, or all until an error ends it. `result` is a new non-blocking socket.
+void ring_accept(struct ring *ring, int fd, bool is_multishot, struct ring_operation *operation);
 
 // Connects a socket. `address` is read before the next turn ends.
 void ring_connect(struct ring *ring, int fd, const struct sockaddr *address, socklen_t size,

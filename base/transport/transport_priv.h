@@ -56,7 +56,6 @@ struct transport {
     struct splicer splicer;
     struct handshake_queue handshakes;
     bool has_freed_connection; // since listeners_turn()
-    uint64_t room_check_ns;    // of the next look at the room for its listeners
     struct timer renewal;      // of the accepts
     struct transport_counters counters;
     uint64_t measured_ns; // since when `happened` counts
@@ -76,7 +75,7 @@ struct transport {
 
 // Returns how many more clients fit in all resources.
 uint32_t transport_fitting_clients(const struct transport *transport, enum descriptor_use use);
-// Adapts the accepts to the room that is left, and to transports_share_sockets().
+// Resumes the accepts that wait for room, and follows transports_share_sockets().
 void listeners_turn(struct transport *transport);
 void listeners_destroy(struct transport *transport);
 void transport_serve_waiters(struct transport *transport);

@@ -186,7 +186,7 @@ int main(int count, char **arguments)
     signal(SIGTERM, stop);
     signal(SIGINT, stop);
     struct ring_operation accepting = {accepted};
-    ring_accept(ring, listen_at((uint16_t)atoi(arguments[1])), &accepting);
+    ring_accept(ring, listen_at((uint16_t)atoi(arguments[1])), true, &accepting);
     while (!stopped) {
         // As the stream plane does under load.
         if (ring_gather(ring, GATHER_MAX, GATHER_NS) == 0)

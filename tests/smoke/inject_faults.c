@@ -268,7 +268,7 @@ WRAP_SUBMIT(io_uring_enter2, "EAGAIN", (unsigned)b)
 
 // Ring operations
 WRAP_TRACKED(file_call_track, "ECANCELED")
-WRAP_RING(ring_accept, "EMFILE ENOBUFS", c, b = -1)
+WRAP_RING(ring_accept, "EMFILE ENOBUFS", d, b = -1)
 WRAP_RING(ring_connect, "ENOBUFS EADDRNOTAVAIL", e, b = -1)
 WRAP_RING(ring_flush, "EIO ENOSPC", c, b = -1)
 WRAP_RING(ring_flush_folder, "EIO ENOSPC", c, b = -1)

@@ -19,11 +19,18 @@
 
 // A multishot accept may take a whole listen queue at once. With less room than that, the listener
 // polls its socket instead, and checks for room before each accept.
-#define BURST_MAX     4096u
-#define ROOM_CHECK_NS (100 * NANOSECONDS_PER_MILLISECOND) // while the worker is awake anyway
-#define BATCH_MAX     64U                                 // accepts after one poll
+#define BURST_MAX 4096u
+#define BATCH_MAX 64U // accepts after one poll
+// Other workers use up room too, so a multishot accept ends this long after its latest client.
+#define MULTISHOT_NS (100 * NANOSECONDS_PER_MILLISECOND)
 // No account has a socket that is on its way to another worker, so that needs spare descriptors.
 #define DIVERT_ROOM 256U
+
+enum accept_method {
+    ACCEPT_AFTER_POLL,
+    ACCEPT_ONCE,
+    ACCEPT_MULTISHOT
+};
 
 struct listener {
     struct transport *transport;
@@ -32,11 +39,13 @@ struct listener {
     void *context;
     struct ring_operation accepting;
     struct timer retry;
+    struct timer multishot; // runs to `busy_until_ns`, or to an earlier value of it
     struct acceptor socket;
     uint64_t waits_since_ns; // for room for the next client; 0: it does not wait
+    uint64_t busy_until_ns;  // MULTISHOT_NS after the latest client
     uint16_t keepalive_s;    // for its connections
+    uint8_t method;          // enum accept_method, of `accepting`
     bool accepts;            // `accepting` is the kernel's
-    bool again;              // as a multishot accept, not as a poll
     bool cancelled;
     bool stopped; // by transport_stop_accepting() or listener_retire()
     bool owns_fd;
@@ -67,9 +76,9 @@ static void close_own_socket(struct listener *listener)
     listener->owns_fd = false;
 }
 
-// A multishot accept cannot check for room, and other workers may have used that up while this one
-// slept. Such a client waits here instead of in the listen queue. Returns false if it cannot. A
-// listener takes at most one descriptor from the process's reserve.
+// The ring's accept cannot check for room, and other workers may have used that up meanwhile. Such
+// a client waits here instead of in the listen queue. Returns false if it cannot. A listener takes
+// at most one descriptor from the process's reserve.
 static bool hold(struct listener *listener, int fd)
 {
     const uint32_t count = listener->held_count;
@@ -121,7 +130,8 @@ static void stop_accepting(struct listener *listener)
 static void review_accept(struct listener *listener)
 {
     struct transport *transport = listener->transport;
-    if (listener->again && (is_nearly_full(transport) || pauses_for_memory(transport)))
+    if (listener->method == ACCEPT_MULTISHOT &&
+        (is_nearly_full(transport) || pauses_for_memory(transport)))
         stop_accepting(listener);
 }
 
@@ -167,12 +177,13 @@ static void take(struct listener *listener, int fd)
     const struct listener_user *user = listener->user;
     const struct transport *transport = listener->transport;
     listener->waits_since_ns = 0;
+    listener->busy_until_ns = transport->now_ns + MULTISHOT_NS;
     if (!listener->closed && user->divert &&
         transport_descriptor_room(transport, DESCRIPTORS_CLIENT) >= DIVERT_ROOM &&
         user->divert(listener->context, fd))
         return;
-    const bool fits =
-        !listener->again || transport_fitting_clients(transport, DESCRIPTORS_ACCEPTED) > 0;
+    const bool fits = listener->method == ACCEPT_AFTER_POLL ||
+                      transport_fitting_clients(transport, DESCRIPTORS_ACCEPTED) > 0;
     if (!fits && hold(listener, fd))
         review_accept(listener);
     else
@@ -241,11 +252,25 @@ static void accept_more(struct listener *listener)
     }
     listener->accepts = true;
     listener->cancelled = false;
-    listener->again = !pauses_for_memory(transport) && !is_nearly_full(transport);
-    if (listener->again)
-        ring_accept(transport->ring, listener->socket.fd, &listener->accepting);
-    else
+    if (pauses_for_memory(transport) || is_nearly_full(transport)) {
+        listener->method = ACCEPT_AFTER_POLL;
         ring_poll(transport->ring, listener->socket.fd, &listener->accepting);
+        return;
+    }
+    const bool is_busy = transport->now_ns < listener->busy_until_ns;
+    listener->method = is_busy ? ACCEPT_MULTISHOT : ACCEPT_ONCE;
+    ring_accept(transport->ring, listener->socket.fd, is_busy, &listener->accepting);
+    if (is_busy)
+        timer_start(&transport->timers, &listener->multishot, listener->busy_until_ns);
+}
+
+static void end_multishot(struct timer *timer, uint64_t now_ns, void *context)
+{
+    struct listener *listener = FROM(timer, multishot);
+    if (now_ns < listener->busy_until_ns)
+        timer_start(&listener->transport->timers, timer, listener->busy_until_ns);
+    else
+        stop_accepting(listener); // accepted() starts again
 }
 
 // If a wake-up has met our cancellation, the other process sees that connection late: see
@@ -266,8 +291,13 @@ static void accepted(struct ring_operation *operation, int32_t result, uint32_t 
 {
     struct listener *listener = FROM(operation, accepting);
     listener->accepts = flags & RING_MORE;
+    if (!listener->accepts)
+        timer_cancel(&listener->transport->timers, &listener->multishot);
     const bool is_open = !listener->closed && !listener->stopped;
-    if (result >= 0 && listener->again)
+    if (result >= 0 && is_open && listener->method == ACCEPT_ONCE &&
+        find_obstacle(listener) != ACCEPT_POSSIBLE)
+        CHECK(hold(listener, result)); // an accept starts only while no client is held
+    else if (result >= 0 && listener->method != ACCEPT_AFTER_POLL)
         take(listener, result);
     else if (result >= 0 && is_open)
         take_batch(listener);
@@ -320,12 +350,6 @@ void listeners_turn(struct transport *transport)
 {
     if (transport->has_freed_connection)
         listeners_resume(transport);
-    // Other workers may have used up the room with which a multishot accept began.
-    if (transport->now_ns >= transport->room_check_ns) {
-        transport->room_check_ns = transport->now_ns + ROOM_CHECK_NS;
-        for (struct listener *listener = transport->listeners; listener; listener = listener->next)
-            review_accept(listener);
-    }
     if (!are_sockets_shared || timer_is_running(&transport->renewal))
         return;
     timer_init(&transport->renewal, renew_accepts);
@@ -347,6 +371,7 @@ enum error transport_listen(struct transport *transport, int fd, const struct li
         .socket = {.fd = fd, .epoll_fd = -1},
     };
     timer_init(&made->retry, try_again);
+    timer_init(&made->multishot, end_multishot);
     transport->listeners = made;
     accept_more(made);
     *listener = made;

@@ -12,6 +12,7 @@
 #include "tests/test.h"
 
 #define CLIENTS 8
+#define BURST   100
 #define ROOM    3 // of four connections one is kept for servers
 
 struct seen {
@@ -83,7 +84,7 @@ static int listen_anywhere(struct transport_address *address)
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0);
     assert_return_code(bind(fd, &address->socket.any, sizeof(sa_family_t)), errno); // any name
     assert_return_code(getsockname(fd, &address->socket.any, &address->size), errno);
-    assert_return_code(listen(fd, 1), errno);
+    assert_return_code(listen(fd, BURST), errno);
     return fd;
 }
 
@@ -111,39 +112,51 @@ static void accepting_pauses_while_memory_is_full(void **state)
     close(fd);
 }
 
-// The listener starts with room for a multishot accept, which cannot let a client wait.
-static void a_client_waits_if_others_have_taken_the_descriptors(void **state)
+static int connect_to(const struct transport_address *address)
+{
+    const int fd = socket(AF_UNIX, SOCK_STREAM, 0);
+    assert_return_code(connect(fd, &address->socket.any, address->size), errno);
+    return fd;
+}
+
+// The worker has no turn between the loss of its room and the burst.
+static void a_burst_at_a_sleeping_worker_waits_for_room(void **state)
 {
     static const struct listener_user user = {.accepted = accepted, .refused = refused};
     const struct transport_options options = {.connections = 16384, .memory_bytes = 4U << 20};
     char why[RING_WHY_SIZE];
     struct transport_address address;
-    int fd = listen_anywhere(&address), client = socket(AF_UNIX, SOCK_STREAM, 0);
+    int fd = listen_anywhere(&address), clients[BURST];
     struct transport *transport;
     struct listener *listener;
     struct seen seen = {.accepted = 0};
     assert_int_equal(transport_create(&options, &transport, why), ERROR_NONE);
     assert_int_equal(transport_listen(transport, fd, &user, &seen, &listener), ERROR_NONE);
+    clients[0] = connect_to(&address);
+    while (seen.accepted == 0)
+        turn(transport);
+    const uint64_t quiet_ns = clock_monotonic_ns() + (100 * NANOSECONDS_PER_MILLISECOND);
+    while (transport_now_ns(transport) < quiet_ns)
+        turn(transport);
     turn(transport);
     const int all = (int)transport_descriptor_room(transport, DESCRIPTORS_ALL);
     transport_count_files(transport, all);
-    const uint64_t reviewed_ns = clock_monotonic_ns() + (100 * NANOSECONDS_PER_MILLISECOND);
-    while (transport_now_ns(transport) < reviewed_ns)
-        turn(transport);
+    for (size_t i = 1; i < BURST; i++)
+        clients[i] = connect_to(&address);
     turn(transport);
-    assert_return_code(connect(client, &address.socket.any, address.size), errno);
-    turn(transport);
-    assert_int_equal(seen.accepted + seen.refused, 0);
+    assert_int_equal(seen.accepted, 1);
     transport_count_files(transport, -all);
-    while (seen.accepted == 0)
+    while (seen.accepted + seen.refused < BURST)
         turn(transport);
+    assert_int_equal(seen.refused, 0);
     transport_destroy(transport);
-    close(client);
+    for (size_t i = 0; i < BURST; i++)
+        close(clients[i]);
     close(fd);
 }
 
-// The worker has no turn between the loss of its room and the clients, so its accept takes them.
-static void clients_of_a_sleeping_worker_wait_for_room(void **state)
+// The room goes right after a client, so the listener's multishot accept takes the next two.
+static void clients_of_a_busy_listener_wait_for_room(void **state)
 {
     static const struct listener_user user = {.accepted = accepted, .refused = refused};
     static const struct {
@@ -157,32 +170,31 @@ static void clients_of_a_sleeping_worker_wait_for_room(void **state)
     for (size_t row = 0; row < sizeof(rows) / sizeof(rows[0]); row++) {
         char errbuf[RING_WHY_SIZE];
         struct transport_address address;
-        int fd = listen_anywhere(&address), clients[2];
+        int fd = listen_anywhere(&address), clients[3];
         struct transport *transport;
         struct listener *listener;
         struct seen seen = {.accepted = 0};
         assert_int_equal(transport_create(&options, &transport, errbuf), ERROR_NONE);
         assert_int_equal(transport_listen(transport, fd, &user, &seen, &listener), ERROR_NONE);
-        turn(transport);
+        clients[0] = connect_to(&address);
+        while (seen.accepted == 0)
+            transport_turn(transport, 0); // it arms the accept, and no later turn can end that
         const int taken = (int)transport_descriptor_room(transport, rows[row].used_up);
         transport_count_files(transport, taken);
-        for (size_t i = 0; i < 2; i++) {
-            clients[i] = socket(AF_UNIX, SOCK_STREAM, 0);
-            assert_return_code(connect(clients[i], &address.socket.any, address.size), errno);
-        }
+        for (size_t i = 1; i < 3; i++)
+            clients[i] = connect_to(&address);
         turn(transport);
-        assert_int_equal(seen.accepted, 0);
-        assert_int_equal(seen.refused, rows[row].refused);
+        assert_int_equal(seen.accepted, 1);
         if (rows[row].stops)
             transport_stop_accepting(transport);
         else
             transport_count_files(transport, -taken);
-        while (seen.accepted + seen.refused < 2)
+        while (seen.accepted + seen.refused < 3)
             turn(transport);
         assert_int_equal(seen.refused, rows[row].refused);
         transport_destroy(transport);
-        close(clients[0]);
-        close(clients[1]);
+        for (size_t i = 0; i < 3; i++)
+            close(clients[i]);
         close(fd);
     }
 }
@@ -247,8 +259,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(who_finds_no_room_waits_for_it),
         cmocka_unit_test(accepting_pauses_while_memory_is_full),
-        cmocka_unit_test(a_client_waits_if_others_have_taken_the_descriptors),
-        cmocka_unit_test(clients_of_a_sleeping_worker_wait_for_room),
+        cmocka_unit_test(a_burst_at_a_sleeping_worker_waits_for_room),
+        cmocka_unit_test(clients_of_a_busy_listener_wait_for_room),
         cmocka_unit_test(a_connection_outlives_the_process_that_it_woke),
         cmocka_unit_test(a_retired_listener_admits_its_queue_and_closes_its_socket),
     };
