@@ -14,11 +14,8 @@
 
 // Sanitizers take several times as long: where chance decides what is run, one in so many is enough
 // under them.
-#ifdef __has_feature
 #if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)
 #define TEST_SHARE 4u
-#endif
-#endif
-#ifndef TEST_SHARE
+#else
 #define TEST_SHARE 1u
 #endif

@@ -27,7 +27,6 @@
 // The thread sanitizer does not see io_uring open and close descriptors. If it saw a worker use
 // one, it would report a race with the test's use of the same number for another file. These
 // functions replace its interceptors.
-#ifdef __has_feature
 #if __has_feature(thread_sanitizer)
 ssize_t recv(int fd, void *memory, size_t size, int flags)
 {
@@ -38,7 +37,6 @@ ssize_t sendmsg(int fd, const struct msghdr *message, int flags)
 {
     return syscall(SYS_sendmsg, fd, message, flags);
 }
-#endif
 #endif
 
 static struct sockaddr_un address_of(const struct stream_rig *rig, const char *name)
