@@ -153,6 +153,15 @@ struct buffer *buffer_take(struct buffers *buffers, enum buffer_kind kind)
     return buffer ? start_using(buffers, buffer, kind) : NULL;
 }
 
+struct buffer *buffer_take_for_read(struct buffers *buffers, uint32_t *size)
+{
+    struct buffer *buffer = buffer_take(buffers, buffer_kind_for(*size));
+    if (buffer || *size <= BUFFER_SMALL_SIZE)
+        return buffer;
+    *size = BUFFER_SMALL_SIZE;
+    return buffer_take(buffers, BUFFER_SMALL);
+}
+
 void buffer_release(struct buffers *buffers, struct buffer *buffer)
 {
     DCHECK(buffer->uses > 0);

@@ -130,12 +130,14 @@ static inline void memory_reserve(struct memory_usage *usage, int64_t bytes)
     usage->used_bytes += (uint64_t)bytes;
 }
 
-// These three return NULL only if the system has no memory left.
+// These four return NULL only if the system has no memory left.
 
 // Returns counted memory for an object. It is not zeroed.
 void *buffers_allocate(struct buffers *buffers, size_t size);
 // Returns a buffer of a fixed size, for bytes whose number is not known yet.
 struct buffer *buffer_take(struct buffers *buffers, enum buffer_kind kind);
+// Returns one for a read of `*size` bytes, or a small one for fewer, to which it lowers `*size`.
+struct buffer *buffer_take_for_read(struct buffers *buffers, uint32_t *size);
 // Returns a buffer of exactly this capacity.
 struct buffer *buffer_create(struct buffers *buffers, uint32_t capacity);
 

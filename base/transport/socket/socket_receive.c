@@ -220,11 +220,7 @@ static void read_window(struct socket_connection *self)
     uint32_t size = user && user->window ? user->window(&self->base) : BUFFER_LARGE_SIZE;
     size = transport_limit_window(transport,
                                   MIN(size, memory_read_max(buffers_usage(transport->buffers))));
-    struct piece piece = {.buffer = buffer_take(transport->buffers, buffer_kind_for(size))};
-    if (!piece.buffer) {
-        size = MIN(size, BUFFER_SMALL_SIZE);
-        piece.buffer = buffer_take(transport->buffers, BUFFER_SMALL);
-    }
+    struct piece piece = {.buffer = buffer_take_for_read(transport->buffers, &size)};
     if (!piece.buffer) {
         socket_receive_failed(self, -ENOMEM);
         return;

@@ -344,7 +344,7 @@ static void deliver(struct tls_connection *self)
             self->encrypted.size > BUFFER_LARGE_SIZE ? WINDOW_MAX : BUFFER_LARGE_SIZE;
         uint32_t size = much ? transport_limit_window(self->transport, wanted) : BUFFER_SMALL_SIZE;
         size = base->places ? CONNECTION_LOOKAHEAD : size;
-        struct piece piece = {.buffer = buffer_take(buffers, buffer_kind_for(size))};
+        struct piece piece = {.buffer = buffer_take_for_read(buffers, &size)};
         if (!piece.buffer) {
             fail(self, CONNECTION_NO_RESOURCES);
             return;
