@@ -82,11 +82,12 @@ static inline struct memory_usage *buffers_usage(struct buffers *buffers)
     return (struct memory_usage *)buffers;
 }
 
-// Returns true below a sixteenth of the limit and 16 MiB. Requests may then hold more, to save
-// system calls. The fixed bound keeps a crowd of slow uploads from doing so on a large machine.
+// Returns true below a sixteenth of the limit, 16 MiB and 256 transfers. Requests may then hold
+// more, to save system calls. The fixed bounds keep a crowd of slow uploads from doing so.
 static inline bool memory_is_ample(const struct memory_usage *usage)
 {
-    return usage->used_bytes < 16U << 20 && usage->used_bytes < usage->limit_bytes / 16;
+    return usage->transfers < 256 && usage->used_bytes < 16U << 20 &&
+           usage->used_bytes < usage->limit_bytes / 16;
 }
 
 // Returns the size of the largest read. What a stalled receiver does not take has to wait.
