@@ -43,6 +43,9 @@ static bool send_body(struct upstream *upstream, const struct body_slice *slice)
 void http1_update_flow(struct upstream *upstream)
 {
     struct connection *connection = upstream->connection->connection;
+    // A server may close while the request's body still flows, and a slow client reads the
+    // response.
+    connection->drains = upstream->responding;
     connection_receive(connection, !upstream->paused);
     upstream->accepts_body = http1_can_send(connection);
     connection_await(upstream->pool->transport, connection, upstream_timeout_ns(upstream));
