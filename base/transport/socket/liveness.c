@@ -142,6 +142,11 @@ void connection_set_user_timeout(struct connection *connection, uint32_t timeout
                sizeof(timeout_ms));
 }
 
+uint32_t connection_age_ms(struct connection *connection)
+{
+    return read_info(socket_below(connection)->fd).tcpi_last_data_sent;
+}
+
 uint32_t socket_round_trip_us(int fd)
 {
     const uint32_t lowest_us = read_info(fd).tcpi_min_rtt;

@@ -19,6 +19,10 @@ void transport_keep_alive(struct connection *connection, uint64_t idle_ns);
 // Returns when the connection was established, or has last read data.
 uint64_t connection_received_ns(struct connection *connection);
 
+// Returns how long ago a new connection's handshake ended, which is its time in the listen queue.
+// Call it before the first send. Costs a system call.
+uint32_t connection_age_ms(struct connection *connection);
+
 // Returns true if the connection has stalled, and the peer's data waits behind a lost segment.
 bool connection_has_gap(struct connection *connection);
 

@@ -97,6 +97,7 @@ void proxy_listener_start_protocol(struct proxy_listener *listener, struct conne
         connection_close(connection, true);
         return;
     }
+    shares_note_wait(listener->proxy, connection, cell);
     holding_assign(listener->proxy->claims.holdings, connection_holding(connection), cell);
     const struct tcp_protocol *protocol = tcp_protocol_of(listener->config->protocol);
     if (protocol->read) {

@@ -6,6 +6,7 @@
 #include "base/transport/accept/descriptor_queue.h"
 #include "base/transport/accept/parked.h"
 #include "base/transport/accept/room.h"
+#include "base/transport/socket/liveness.h"
 #include "dataplane/stream/proxy/client_priv.h"
 #include "dataplane/stream/proxy/protocol.h"
 #include "dataplane/stream/proxy/spread.h"
@@ -20,6 +21,10 @@
 // A client is only a load, and waits its turn, while this part of what it holds is younger.
 #define YOUNG_MS   2000U
 #define YOUNG_PART 4U
+// That ends once another client has waited this long, until none has been above its share for a
+// while.
+#define WAIT_MAX_MS 1000U
+#define STRICT_NS   (10 * NANOSECONDS_PER_SECOND)
 // One round closes this part of the connections, and at least one.
 #define BATCH_PART 64U
 #define BATCH_MAX  64U
@@ -28,6 +33,7 @@
 static struct {
     _Alignas(64) _Atomic uint32_t appeals; // by workers that have no idle connection to close
     _Alignas(64) _Atomic uint64_t appealed_ns;
+    _Atomic uint64_t strict_until_ns; // a load stops at its share too
     _Atomic uint32_t idle;
     struct {
         _Atomic uint32_t held, young;
@@ -130,7 +136,7 @@ static void take_census(struct proxy *proxy)
     shares->candidates = malloc((proxy->clients.used + 1UL) * sizeof(*shares->candidates));
     shares->candidate_count = shares->idle = shares->idle_sockets = 0;
     shares->idle_bytes = 0;
-    shares->is_sorted = false;
+    shares->is_sorted = shares->has_busy = false;
     memset(shares->tallies, 0, sizeof(shares->tallies));
     for (uint32_t number = 1; number <= proxy->clients.touched; number++)
         count_client(proxy, number);
@@ -212,6 +218,8 @@ static void judge_clients(struct proxy *proxy)
     struct room rooms[RESOURCES];
     const uint64_t idle[RESOURCES] = {shares->idle, shares->idle_sockets, shares->idle_bytes};
     uint64_t greedy[RESOURCES] = {0};
+    const uint64_t now_ns = transport_now_ns(proxy->transport);
+    const bool is_strict = now_ns < process.strict_until_ns;
     for (enum resource resource = 0; resource < RESOURCES; resource++) {
         rooms[resource] = transport_room(proxy->transport, resource);
         rooms[resource].used -= idle[resource];
@@ -222,7 +230,7 @@ static void judge_clients(struct proxy *proxy)
     }
     for (uint32_t cell = HOLDER_NONE + 1; cell < HOLDER_CELLS; cell++) {
         struct holder *holder = &proxy->claims.holdings->cells[cell];
-        const struct tally *tally = &shares->tallies[cell];
+        struct tally *tally = &shares->tallies[cell];
         const uint32_t count = holder->connections - tally->idle + holder->claims;
         const uint64_t held[RESOURCES] = {
             min_u64(count, rooms[RESOURCE_SLOTS].used),
@@ -236,9 +244,15 @@ static void judge_clients(struct proxy *proxy)
             const bool is_load = resource == RESOURCE_DESCRIPTORS
                                      ? (uint64_t)all_young * YOUNG_PART >= held[resource]
                                      : tally->young * YOUNG_PART >= count;
-            if (is_load || !holder_exceeds_share(held[resource], rooms[resource].for_clients,
-                                                 rooms[resource].total))
+            if (!holder_exceeds_share(held[resource], rooms[resource].for_clients,
+                                      rooms[resource].total))
                 continue;
+            if (is_load && !is_strict) {
+                shares->has_busy = tally->is_busy = true;
+                continue;
+            }
+            if (is_strict)
+                process.strict_until_ns = now_ns + STRICT_NS;
             holder->is_greedy = true;
             greedy[resource] += held[resource];
             warn_of_share(proxy, cell, remedies[resource]);
@@ -265,6 +279,7 @@ static void end_shortage(struct proxy *proxy)
     for (enum resource resource = 0; resource < RESOURCES; resource++)
         transport_set_greedy(proxy->transport, resource, 0);
     proxy->claims.heaviest[0] = '\0';
+    proxy->shares.has_busy = false;
     shares_fini(&proxy->shares);
 }
 
@@ -307,6 +322,14 @@ bool shares_refuse(struct proxy_listener *listener, uint16_t cell)
     const bool refuses = holder_is_refused(listener->proxy->claims.holdings, cell);
     stats_add(&listener->counts->refused, refuses);
     return refuses;
+}
+
+void shares_note_wait(struct proxy *proxy, struct connection *connection, uint16_t cell)
+{
+    const struct shares *shares = &proxy->shares;
+    if (shares->has_busy && !shares->tallies[cell].is_busy &&
+        connection_age_ms(connection) >= WAIT_MAX_MS)
+        process.strict_until_ns = transport_now_ns(proxy->transport) + STRICT_NS;
 }
 
 // A burst of requests takes the slots faster than a census could follow.

@@ -17,6 +17,7 @@ struct tally {
     uint32_t votes;
     uint32_t idle;  // connections
     uint32_t young; // other connections, and requests, that have begun or progressed recently
+    bool is_busy;   // the client is above its share, but waits its turn instead of being refused
     uint64_t idle_bytes;
 };
 
@@ -35,6 +36,7 @@ struct shares {
     uint32_t appeals;   // of other workers, that this one has seen
     bool is_short;
     bool is_sorted;
+    bool has_busy;                // a tally has `is_busy`
     struct candidate *candidates; // owned; the next to close is last, once `is_sorted`
     uint32_t candidate_count;
     uint32_t idle, idle_sockets; // the sums of the census
@@ -56,6 +58,8 @@ void shares_fini(struct shares *shares);
 uint16_t shares_cell(const struct proxy_listener *listener, const struct ip_address *address);
 // Returns true, and counts it, if the client of a new connection has its share.
 bool shares_refuse(struct proxy_listener *listener, uint16_t cell);
+// Ends the tolerance for busy clients if they have kept this new connection waiting.
+void shares_note_wait(struct proxy *proxy, struct connection *connection, uint16_t cell);
 // Returns true if a client may start a request while the worker has many.
 bool shares_admit_request(struct proxy *proxy, const struct ip_address *address);
 

@@ -1,11 +1,13 @@
 """One client cannot take a node from the others, and loses nothing on a node with room."""
 
 import contextlib
+import re
 import select
 import socket
 import time
 
 import harness
+from cluster import Repeater
 from greedy_clients import (GREEDY, HTTP2, PAGE, PLAIN, RELAY, UPGRADE, VISITOR, WAYS, Site,
                             connect, get, http2, secure_get, take_all, visit)
 from lab import PATIENCE, own_processor, wait_until
@@ -13,6 +15,7 @@ from lab import PATIENCE, own_processor, wait_until
 SECONDS = 30 * PATIENCE
 PROXY = "127.0.0.1"
 SHARE = f'a client has its share; its new connections and requests are refused client={GREEDY}'
+MEMORY_SHARE = f"has its share of stream.memory client={GREEDY}"
 SLOTS, ADMITTED = 32, 24
 GOAWAY = b"\0\0\x08\x07\0\0\0\0\0"
 
@@ -55,7 +58,7 @@ class Fairness(harness.LabTest):
             self.start(**settings)
             stack.callback(harness.assert_clean_end, self.plane)
             take_all(way, stack)
-            self.plane.process.wait_for_words(words, 60)
+            wait_until(lambda: re.search(words, self.plane.process.said()), 60, words)
             wait_until(lambda: visit(way.visited, SECONDS), 30, "a page")
             self.assertEqual(GREEDY, self.holders()[0]["client"])
 
@@ -72,6 +75,26 @@ class Fairness(harness.LabTest):
                      if row["resource"] == "descriptors")
             self.assertLess(used["used"], used["budget"])
             wait_until(lambda: visit(PLAIN, SECONDS), 30, "a page")
+            wait_until(lambda: visit(None, SECONDS), 30, "a page over HTTP/3")
+
+    def test_a_busy_client_waits_its_turn_until_it_keeps_another_waiting(self):
+        def stay_briefly():
+            with contextlib.suppress(OSError), connect(GREEDY, PLAIN, get(PAGE), SECONDS) as client:
+                if client.recv(999):
+                    time.sleep(0.3)  # too short to be idle
+                    return True
+            return False
+        self.start(connections=SLOTS)
+        with contextlib.ExitStack() as stack:
+            crowd = [Repeater(stay_briefly, 0.05) for _ in range(10 * ADMITTED)]
+            for client in crowd:
+                stack.callback(client.end)
+            for client in crowd:
+                stack.callback(client.stops.set)
+            wait_until(lambda: all(client.done for client in crowd), 60, "everybody's turn")
+            self.assertEqual(0, self.count("refused"))
+            wait_until(lambda: visit(PLAIN, SECONDS) and self.count("refused"), 60, "a refusal")
+            self.plane.process.wait_for_words(SHARE, 60)
 
     def test_a_client_stops_at_its_share_of_the_slots(self):
         for name in "http1-unread-closing", "relay-silent", "relay-queued":
@@ -80,7 +103,7 @@ class Fairness(harness.LabTest):
     def test_a_client_stops_at_its_share_of_the_memory(self):
         self.visit_beside("tls-handshake", 900, files=4096)
         # Either its connections or its requests reach the share first.
-        self.visit_beside("http2-unread-small", 400, words=f" client={GREEDY} ")
+        self.visit_beside("http2-unread-small", 400, words=f"{SHARE}|{MEMORY_SHARE}")
 
     def test_a_client_is_charged_for_the_responses_that_it_does_not_read(self):
         # With tiny segments, the kernel takes fewer bytes than its buffer seems to have space for.
@@ -145,10 +168,13 @@ class Fairness(harness.LabTest):
     def test_a_connection_stays_for_a_second_after_its_response(self):
         self.start(connections=SLOTS)
         began = time.monotonic()
-        clients = [self.ask(GREEDY) for _ in range(ADMITTED)]
+        oldest = self.ask(GREEDY)
+        time.sleep(0.005)
+        for _ in range(ADMITTED - 1):
+            self.ask(GREEDY)
         self.ask(VISITOR)
         self.assertGreaterEqual(time.monotonic() - began, 1)
-        self.assertTrue(closed(clients))
+        self.assertTrue(closed([oldest]))
 
     def test_http2_gets_goaway(self):
         self.start(connections=SLOTS)
