@@ -197,6 +197,7 @@ static void ambiguous_requests_are_refused(void **state)
         REQUEST("GET", "/files/..%2Fok"),
         POST "transfer-encoding: chunked\1\n",
         POST "content-length: 1\0011\n",
+        GET "te: trailers\1\n",
         ":method: GET\n:scheme: other\n:authority: h\n:path: http://other/\n",
         ":method: CONNECT\n:authority: h\n",
         ":protocol: h2c\n" REQUEST("CONNECT", "/"),
