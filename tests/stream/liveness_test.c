@@ -6,6 +6,7 @@
 #include <netinet/tcp.h>
 #include <nghttp2/nghttp2.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 
@@ -587,6 +588,117 @@ static void a_unix_servers_close_is_no_failure_of_a_relay(void **unused)
     assert_int_equal(count_gone(), 0);
 }
 
+// Sends `text` until the worker leaves some unread, because its client does not read. Returns the
+// number of bytes, all of which the worker's kernel has.
+static size_t send_until_unread(int server, const char *text)
+{
+    size_t size = 0;
+    for (int unread = 0, unacknowledged; unread == 0; size += strlen(text)) {
+        rig_say(server, text);
+        RIG_AWAIT(ioctl(server, TIOCOUTQ, &unacknowledged) == 0 && unacknowledged == 0);
+        rig_settle(&rig);
+        assert_int_equal(ioctl(far_fd_of(server), FIONREAD, &unread), 0);
+    }
+    return size;
+}
+
+// Returns a client that reads slowly. The worker's socket for it has a small buffer too.
+static int connect_slow_client(void)
+{
+    const int client = keep(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    setsockopt(client, SOL_SOCKET, SO_RCVBUF, &(int){16384}, sizeof(int));
+    assert_int_equal(connect(client, (struct sockaddr *)&web, sizeof(web)), 0);
+    rig_say(client, "P");
+    RIG_AWAIT(far_fd_of(client) >= 0);
+    setsockopt(far_fd_of(client), SOL_SOCKET, SO_SNDBUF, &(int){16384}, sizeof(int));
+    return client;
+}
+
+static void a_slow_client_gets_the_response_of_a_server_that_cuts_its_upload(void **unused)
+{
+    static char chunk[4200], bytes[4096];
+    snprintf(chunk, sizeof(chunk), "1000\r\n%4096s\r\n", "");
+    configure("", "");
+    const int client = connect_slow_client();
+    rig_say(client, "OST / HTTP/1.1\r\nHost: h\r\nContent-Length: 99\r\n\r\nsome");
+    const int server = content_accept();
+    rig_say(server, "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n");
+    send_until_unread(server, chunk);
+    rig_say(server, "1\r\n!\r\n0\r\n\r\n");
+    int unacknowledged;
+    RIG_AWAIT(ioctl(server, TIOCOUTQ, &unacknowledged) == 0 && unacknowledged == 0);
+    vanish(server);
+    rig_say(client, "more");
+    rig_settle(&rig);
+    for (ssize_t size = 0; !memchr(bytes, '!', (size_t)size);)
+        assert_true((size = recv(client, bytes, sizeof(bytes), 0)) > 0);
+}
+
+// Relays messages that are long enough for the worker to splice the next one.
+static void relay_long_messages(int from, int to)
+{
+    static char bytes[60000];
+    char *message = content_pattern(sizeof(bytes));
+    for (int i = 0; i < 20; i++) {
+        assert_int_equal(send(from, message, sizeof(bytes), 0), sizeof(bytes));
+        assert_int_equal(recv(to, bytes, sizeof(bytes), MSG_WAITALL), sizeof(bytes));
+        assert_memory_equal(bytes, message, sizeof(bytes));
+    }
+    free(message);
+}
+
+// Returns the number of bytes that precede the reset.
+static size_t read_until_reset(int fd)
+{
+    static char bytes[65536];
+    size_t got = 0;
+    ssize_t size;
+    do {
+        for (int i = 0; i < 400 && !rig_is_readable(fd, 10); i++)
+            rig_outlast_ms(&rig, 100);
+        size = recv(fd, bytes, sizeof(bytes), 0);
+        got += size > 0 ? (size_t)size : 0;
+    } while (size > 0);
+    assert_int_equal(size, -1);
+    assert_int_equal(errno, ECONNRESET);
+    return got;
+}
+
+static void a_spliced_relay_passes_on_an_end_and_a_reset(void **unused)
+{
+    configure("protocol: tcp,", "");
+    for (uint64_t resets = 0; resets < 2; resets++) {
+        const int client = keep(connect_client()), server = rig_accept(&rig, NULL);
+        relay_long_messages(client, server);
+        relay_long_messages(server, client);
+        content_await(STREAM_LISTENER_SENT, 1, (resets + 1) * 20 * 60000);
+        if (resets) {
+            vanish(server);
+            assert_int_equal(read_until_reset(client), 0);
+            continue;
+        }
+        shutdown(keep(server), SHUT_WR);
+        assert_int_equal(recv(client, (char[1]){0}, 1, 0), 0);
+        rig_relay(client, server, "still open");
+    }
+}
+
+// The kernel reports the reset to the splice, and later reads end as if after a FIN.
+static void a_reset_that_a_splice_meets_is_no_end(void **unused)
+{
+    static char text[4097];
+    memset(text, 'x', sizeof(text) - 1);
+    configure("protocol: tcp,", "");
+    const int client = connect_slow_client(), server = rig_accept(&rig, NULL);
+    rig_hear(server, "P");
+    relay_long_messages(client, server);
+    const size_t size = send_until_unread(server, text);
+    vanish(server);
+    rig_say(client, "more");
+    rig_settle(&rig);
+    assert_int_equal(read_until_reset(client), size);
+}
+
 // Neither side is read, because the other cannot take more. So neither reports its failed send.
 static void a_relay_ends_when_both_blocked_sides_are_dead(void **unused)
 {
@@ -646,6 +758,9 @@ int main(int argc, char **argv)
         TEST(a_reset_relay_gives_up_on_a_client_that_does_not_read),
         TEST(a_relay_delivers_what_came_before_a_reset),
         TEST(a_unix_servers_close_is_no_failure_of_a_relay),
+        TEST(a_slow_client_gets_the_response_of_a_server_that_cuts_its_upload),
+        TEST(a_spliced_relay_passes_on_an_end_and_a_reset),
+        TEST(a_reset_that_a_splice_meets_is_no_end),
         TEST(a_relay_ends_when_both_blocked_sides_are_dead),
         TEST(a_quiet_relay_lasts_an_hour),
     };

@@ -211,6 +211,8 @@ void socket_cancel_sending(struct socket_connection *self);
 void socket_sent(struct ring_operation *operation, int32_t result, uint32_t flags);
 // Ends the output with a negative errno.
 void socket_send_failed(struct socket_connection *self, int32_t result);
+// Call it after a direct send that may have consumed the socket's error.
+void socket_note_lost_error(struct socket_connection *self);
 // Blocks the connection until its socket is writable. `state` says what follows then.
 void socket_await_space(struct socket_connection *self, enum send_state state);
 // Has the user get `sent` once more, when nothing is left to send.
@@ -237,8 +239,8 @@ void socket_abort_zero_copy(struct socket_connection *self);
 
 // socket_splice.c
 
-// Splices what has arrived to the user's target. Returns false if it has received nothing: an
-// ordinary read then gets the bytes, or reports the end or the error.
+// Splices what has arrived to the user's target. Returns false if it has got neither bytes nor an
+// error. An ordinary read then gets the bytes, or reports the end.
 bool socket_splice(struct socket_connection *self);
 // Undoes connection_await_drain(), once the socket is writable.
 void socket_end_drain(struct socket_connection *self);

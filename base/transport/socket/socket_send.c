@@ -146,6 +146,12 @@ static __attribute__((noinline)) bool splice_queue(struct socket_connection *sel
     return true;
 }
 
+void socket_note_lost_error(struct socket_connection *self)
+{
+    if (self->peer == PEER_SENDS && connection_has_ended(&self->base))
+        self->peer = PEER_RESET;
+}
+
 // A send through the ring would pin a large buffer for as long as the peer takes. A system call
 // frees it at once, and shows which bytes have to wait. The ring's send of the rest reports errors.
 // Returns true if the socket is full.
@@ -155,8 +161,8 @@ static __attribute__((noinline)) bool send_directly(struct socket_connection *se
                                    .msg_iovlen = self->base.queued_pieces};
     ssize_t size = sendmsg(self->fd, &message, MSG_DONTWAIT | MSG_NOSIGNAL);
     const int error = size < 0 ? errno : 0;
-    if (error == ECONNRESET)
-        self->peer = PEER_RESET;
+    if (error && error != EAGAIN && error != EPIPE)
+        socket_note_lost_error(self);
     if (size > 0)
         socket_release_queue(self, advance_queue(self, (size_t)size));
     if (self->queue)

@@ -84,16 +84,24 @@ bool socket_splice(struct socket_connection *self)
         return false;
     uint32_t window = transport_limit_window(transport, connection_window(to, WINDOW_MAX));
     size_t sent = 0;
-    size_t received =
+    const ssize_t received =
         splicer_relay(&transport->splicer, self->fd, socket_of(to)->fd, MIN(size, window), &sent);
+    if (received < 0 && received != -EAGAIN && connection_has_ended(base)) {
+        socket_receive_failed(self, (int32_t)received); // the kernel reports it only once
+        return true;
+    }
+    if (received <= 0)
+        return false;
     transport->counters.sent_bytes += sent;
     if (sent > 0)
         socket_note_spliced(socket_of(to), (uint32_t)sent);
-    if (received > sent)
-        sent += queue_rest(self, to, (uint32_t)(received - sent));
+    if ((size_t)received > sent) {
+        socket_note_lost_error(socket_of(to));
+        sent += queue_rest(self, to, (uint32_t)((size_t)received - sent));
+    }
     transport->counters.received_bytes += sent;
     self->received_ns = transport->now_ns;
     if (sent > 0)
         base->user->spliced(base, (uint32_t)sent);
-    return received > 0;
+    return true;
 }

@@ -158,7 +158,7 @@ size_t splicer_send(struct splicer *splicer, int fd, const struct iovec *parts,
     return batch.sent;
 }
 
-size_t splicer_relay(struct splicer *splicer, int from, int to, size_t size, size_t *sent)
+ssize_t splicer_relay(struct splicer *splicer, int from, int to, size_t size, size_t *sent)
 {
     *sent = 0;
     if (size == 0 || splicer->is_unsupported || (!splicer->is_open && !open_pipe(splicer)))
@@ -166,8 +166,8 @@ size_t splicer_relay(struct splicer *splicer, int from, int to, size_t size, siz
     ssize_t piped = splice(from, NULL, splicer->pipe[1], NULL, size, SPLICE_F_NONBLOCK);
     if (piped <= 0) {
         splicer->is_unsupported = piped < 0 && (errno == EPERM || errno == ENOSYS);
-        return 0;
+        return piped == 0 || splicer->is_unsupported ? 0 : -errno;
     }
     *sent = splicer_send_pipe(splicer, splicer->pipe[0], to, (size_t)piped, 0);
-    return (size_t)piped;
+    return piped;
 }

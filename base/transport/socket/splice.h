@@ -42,9 +42,10 @@ size_t splicer_send_pipe(struct splicer *splicer, int pipe_fd, int fd, size_t si
 size_t splicer_send(struct splicer *splicer, int fd, const struct iovec *parts,
                     struct buffer *const *buffers, uint32_t count);
 
-// Moves up to `size` bytes between two non-blocking sockets. Returns how many it has received, and
-// sets `*sent`. The caller must read the difference from the pipe. Errors count as 0 bytes.
-size_t splicer_relay(struct splicer *splicer, int from, int to, size_t size, size_t *sent);
+// Moves up to `size` bytes between two non-blocking sockets. Returns how many it has received or a
+// negative errno, and sets `*sent`. The caller must read the difference from the pipe. An error of
+// the send counts as 0 bytes.
+ssize_t splicer_relay(struct splicer *splicer, int from, int to, size_t size, size_t *sent);
 
 void splicer_close(struct splicer *splicer);
 

@@ -2,6 +2,7 @@
 
 #include "base/os/clock.h"
 #include "base/transport/accept/descriptor_queue.h"
+#include "base/transport/socket/splice.h"
 #include "base/transport/socket/unframed.h"
 
 // Nothing reports the end of a socket that is not being read. io_uring cannot wait for it either,
@@ -110,26 +111,41 @@ static void connected(struct connection *connection)
 {
 }
 
+// Accounts for bytes that the other side has been given. Large reads are followed by splices.
+static void passed(struct connection *connection, uint32_t size)
+{
+    struct relay_side *side = connection->context;
+    const struct connection *to = other(side)->connection;
+    struct listener_counts *counts = *side->relay->counts;
+    stats_add(side == side->relay->sides ? &counts->received_bytes : &counts->sent_bytes, size);
+    side->bytes += size;
+    connection->splices = size >= SPLICE_RUN_MIN && !side->inspect &&
+                          connection_can_splice(connection) && connection_can_splice(to);
+    if (connection_room(to) == 0 || to->blocked || connection_queued(to) >= WINDOW_MAX) {
+        connection_receive(connection, false);
+        plan_dead_check(side->relay);
+    }
+    put_off(side->relay);
+}
+
 static void received(struct connection *connection, struct piece piece)
 {
     struct relay_side *side = connection->context;
-    struct connection *to = other(side)->connection;
     if (other(side)->has_failed) {
         buffer_release(transport_buffers(side->relay->transport), piece.buffer);
         return;
     }
     if (side->inspect)
         side->inspect(side, &piece);
-    struct listener_counts *counts = *side->relay->counts;
-    stats_add(side == side->relay->sides ? &counts->received_bytes : &counts->sent_bytes,
-              piece.size);
-    side->bytes += piece.size;
-    connection_send(to, &piece, 1);
-    if (connection_room(to) == 0 || to->blocked || connection_queued(to) >= WINDOW_MAX) {
-        connection_receive(connection, false);
-        plan_dead_check(side->relay);
-    }
-    put_off(side->relay);
+    connection_send(other(side)->connection, &piece, 1);
+    passed(connection, piece.size);
+}
+
+static struct connection *splice_target(struct connection *connection, uint64_t *size)
+{
+    const struct relay_side *to = other(connection->context);
+    *size = WINDOW_MAX;
+    return to->has_failed ? NULL : to->connection;
 }
 
 static uint32_t window(struct connection *connection)
@@ -192,6 +208,8 @@ static const struct connection_user relay_user = {
     .connected = connected,
     .received = received,
     .window = window,
+    .splice_target = splice_target,
+    .spliced = passed,
     .finished = finished,
     .sent = sent,
     .failed = failed,
