@@ -2,8 +2,8 @@
 # The steps of .ci/run and .ci/release-check. All builds treat warnings as errors.
 
 # shellcheck disable=SC2034 # for .ci/release-check
-RELEASE_STEPS=(optimized threads soak packages last-release kafka servers libraries long hardware
-    other-debian)
+RELEASE_STEPS=(optimized threads soak packages last-release kafka servers libraries long fuzz
+    hardware other-debian)
 LAST_RELEASE=bfacba83 # 0.6.0
 
 # debhelper would give ccache a new home for each build.
@@ -142,6 +142,12 @@ step_libraries() {
         LD_LIBRARY_PATH="$new/http/lib:$new/tls/lib" tools/run-tests "$directory" "${names[@]}" &&
         sanitized env LD_LIBRARY_PATH="$new/glitches/lib:$new/http/lib:$new/tls/lib" \
             "$directory/tests/stream/http2_upstream_edges_stream_test"
+}
+
+step_fuzz() {
+    tools/install-packages lint test &&
+        setup_sanitized build-ci-fuzz -Dfuzzer=true -Db_sanitize=address,undefined -Doptimization=1 &&
+        sanitized tests/fuzz/run build-ci-fuzz
 }
 
 step_hardware() {
