@@ -25,6 +25,7 @@
 #define API_HEAD_BYTES_MAX          (16u << 10) // of a request line with all headers
 #define API_BODY_BYTES_MAX          (2u << 20)  // unless the method has a limit of its own
 #define API_LOOK_MS                 20
+#define API_BEHIND_MS               1000
 #define API_WAIT_S_MAX              60
 #define API_IDLE_S                  90 // without a byte; scrapers come back each minute or sooner
 
@@ -70,6 +71,9 @@ struct api_answer {
     // Nothing is new to the client. If it waits, the handler is called again every API_LOOK_MS, and
     // this is the answer only if the time is over.
     bool unchanged;
+    // The state behind this answer is about to catch up with a change. The client waits as for
+    // `unchanged`, and for API_BEHIND_MS if it has not asked to wait.
+    bool is_behind;
     bool for_browser; // a file of the status page: it gets a Content-Security-Policy
     bool later; // nothing of this: api_finish() will have it, once, before api_destroy() or never
 };

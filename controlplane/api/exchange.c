@@ -413,7 +413,10 @@ static bool has_closed(struct MHD_Connection *connection)
 static bool goes_on(struct api_exchange *exchange, struct api_answer *answer)
 {
     uint64_t now_ns = exchange->api->now_ns;
-    if (!answer->unchanged || exchange->ends_ns <= now_ns || has_closed(exchange->connection))
+    if (answer->is_behind && exchange->ends_ns == 0)
+        exchange->ends_ns = now_ns + API_BEHIND_MS * NANOSECONDS_PER_MILLISECOND;
+    if (!(answer->unchanged || answer->is_behind) || exchange->ends_ns <= now_ns ||
+        has_closed(exchange->connection))
         return false;
     uint64_t look_ns = now_ns + API_LOOK_MS * NANOSECONDS_PER_MILLISECOND;
     exchange->due_ns = look_ns < exchange->ends_ns ? look_ns : exchange->ends_ns;

@@ -217,6 +217,17 @@ static bool read_names(const struct api_request *request, const char *parameter,
     return list.is_valid;
 }
 
+// Returns true while the control plane's own series may include what a reload has removed.
+static bool metrics_are_behind(const struct controlplane *controlplane)
+{
+    bool is_behind = health_catch_up(controlplane->health);
+    for (size_t i = 0; i < SYNC_KINDS; i++) {
+        const struct sync *sync = controlplane->syncs[i];
+        is_behind |= sync->kind->is_behind && sync->kind->is_behind(sync);
+    }
+    return is_behind;
+}
+
 static void get_metrics(void *context, const struct api_request *request, struct api_answer *answer)
 {
     struct scrape *scrape = calloc(1, sizeof(*scrape));
@@ -236,7 +247,8 @@ static void get_metrics(void *context, const struct api_request *request, struct
                                   .type = metrics_media_type(scrape->metrics.format),
                                   .write = write_scrape,
                                   .release = release_scrape,
-                                  .pieces = scrape};
+                                  .pieces = scrape,
+                                  .is_behind = metrics_are_behind(context)};
 }
 
 static json_t *time_text(uint64_t realtime_ns)
@@ -278,6 +290,7 @@ static void get_health(void *context, const struct api_request *request, struct 
 {
     const struct controlplane *controlplane = context;
     health_show(controlplane->health, clock_monotonic_ns(), answer);
+    answer->is_behind = health_catch_up(controlplane->health);
 }
 
 static void get_description(void *context, const struct api_request *request,

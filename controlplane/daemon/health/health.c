@@ -157,6 +157,7 @@ static void part(struct health *health, uint64_t now_ns)
     ipc_client_close(health->client);
     health->client = NULL;
     health->asked = HEALTH_ASKED_NOTHING;
+    health->own_revision = 0;
     health->retry_ns = now_ns + RETRY_NS;
 }
 
@@ -267,6 +268,7 @@ static void take_config(struct health *health, const json_t *result, uint64_t no
     struct plane_view plane = plane_view(health->options.plane);
     health_hints_begin(health, &plane);
     health->versions = versions;
+    health->own_revision = health->revision;
     health->has_config = true;
     health->tells_all = true;
     health->tells_at = 0;
@@ -506,6 +508,15 @@ static bool begin_check(struct health *health, uint64_t now_ns)
 uint64_t health_config_version(const struct health *health)
 {
     return (uint64_t)health->versions.config;
+}
+
+bool health_catch_up(struct health *health)
+{
+    const struct plane_view plane = plane_view(health->options.plane);
+    const bool is_behind = plane.up && plane.revision != health->own_revision;
+    if (is_behind)
+        health_wake(health);
+    return is_behind;
 }
 
 void health_ask_again(struct health *health)

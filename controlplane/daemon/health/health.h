@@ -31,6 +31,9 @@ void health_wake(struct health *health);
 // Returns a number that changes with every reload of the data plane, also within one revision.
 uint64_t health_config_version(const struct health *health);
 
+// Returns true, and makes a turn due, if the servers are not yet those of the running revision.
+bool health_catch_up(struct health *health);
+
 // The data plane may have other servers, though it runs the same revision.
 void health_ask_again(struct health *health);
 void health_hear(struct health *health, const char *member, struct span message, uint64_t now_ns);

@@ -49,6 +49,7 @@ struct health {
     enum health_asked asked;
     bool has_config;       // that it runs, as far as is known
     uint64_t revision;     // that ran when it was asked for that
+    uint64_t own_revision; // that the targets are from; 0: none of this data plane
     bool refuses;          // it does not know verdicts
     bool tells_all;        // it is being told all verdicts,
     uint32_t tells_at;     // from this one on

@@ -209,7 +209,9 @@ static void measure_certificates(const struct acme_sync *sync, struct metrics *m
     json_t *limits = acme_limits(sync->state.certificates, clock_realtime_ms());
     metrics_begin(metrics, &family);
     JSON_FOR_EACH_FIELD (name, wish, json_object_get(node, "wanted")) {
-        if (acme_wish_is_unnamed(name, wish))
+        // The cluster learns of a removal later than this node, and only with a quorum.
+        if (acme_wish_is_unnamed(name, wish) ||
+            (sync->plane && !json_object_get(json_object_get(sync->plane, "wanted"), name)))
             continue;
         const json_t *entry = acme_wish_entry(&sync->state, wish);
         uint64_t hold_ms = get_unsigned(acme_limit_for(limits, wish, entry), "hold_ms");
@@ -238,6 +240,16 @@ static void measure(const void *context, struct metrics *metrics)
                          "Unix time of the certificate's next renewal or retry.", true);
 }
 
+static bool is_behind(const void *context)
+{
+    const struct acme_sync *sync = context;
+    const struct plane_view plane = plane_view(sync->base.node.plane);
+    if (!plane.up || !json_object_get(sync->state.nodes, sync->base.node.name))
+        return false;
+    return sync->plane ? plane.revision != sync->base.plane_revision
+                       : sync->base.call.client != NULL;
+}
+
 static const struct sync_method methods[] = {{.name = NULL}};
 
 const struct sync_kind acme_kind = {
@@ -253,4 +265,5 @@ const struct sync_kind acme_kind = {
     .take_reply = take_reply,
     .report = report,
     .measure = measure,
+    .is_behind = is_behind,
 };

@@ -51,6 +51,8 @@ struct sync_kind {
     void (*servers_changed)(void *context); // by a commit, a reload or discovery
     bool (*check_ready)(const void *context, struct api_answer *problem);
     void (*measure)(const void *context, struct metrics *metrics);
+    // Returns true while `measure` is about to learn what a reload has changed.
+    bool (*is_behind)(const void *context);
 };
 
 extern const char sync_exempt[]; // the change does not concern the node

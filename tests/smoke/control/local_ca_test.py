@@ -97,6 +97,19 @@ class LocalCa(harness.LabTest):
         for host in "localhost", "127.0.0.1":
             terminal.expect(f"curl -sS https://{host}:{PORT}", ["hello"])
 
+    def test_a_removed_certificate_leaves_the_metrics_without_a_quorum(self):
+        def names():
+            metrics = run(["curl", "-sSf", "--unix-socket", member.socket, "http://weir/metrics"])
+            return set(re.findall(r'certificate="(\w+)"', metrics.stdout))
+        member, other = self.start(site(self.storage, kept=local("a.test"), extra=local("b.test")),
+                                   site(self.storage / "other", "127.0.0.2", kept=local("a.test")))
+        ca_of(member)
+        self.assertEqual({"kept", "extra"}, names())
+        other.control.stop()
+        member.write(site(self.storage, kept=local("a.test")))
+        ctl("--socket", member.plane_socket, "reload")
+        self.assertEqual({"kept"}, names())
+
     def test_names_renewal_and_state(self):
         (member,) = self.start(site(
             self.storage, first=local("LocalHost", "127.0.0.1", "::1"),

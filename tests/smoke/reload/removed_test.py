@@ -51,17 +51,21 @@ class Removed(harness.LabTest):
         expected = series(scene)
         scene.plane.reload(added)
         is_alive = use()
-        self.assertIn("extra", scene.metrics())
+        wait_until(lambda: re.search('weir_health_server_up.*"extra"', scene.metrics()), 30,
+                   "a verdict")
         scene.plane.reload(fresh)
         self.assertEqual([], [each for each in series(scene) if "extra" in each and
-                              not each.startswith(("weir_health_", "weir_log_"))])
-        # The control plane and the log's thread follow on their own.
+                              not each.startswith("weir_log_")])
+        # The log's thread follows on its own.
         wait_until(lambda: "extra" not in scene.metrics(), 30, "the last series to go")
         self.assertEqual(set(), series(scene) ^ expected)
         self.assertNotIn("extra", scene.ctl("show", "failures"))
         is_alive()
         scene.plane.reload(added)
         self.assertIn("extra", scene.metrics())
+        self.assertIn("extra", scene.ctl("show", "health"))
+        scene.plane.reload(fresh)
+        self.assertNotIn("extra", scene.ctl("show", "health"))
 
     def test_stream_plane(self):
         scene = Scene(self)
@@ -118,7 +122,7 @@ class Removed(harness.LabTest):
         fresh = network.serve(network.configuration(driver), "web", 80, names=["s1"])
         scene.watch(self.plane(network, fresh, driver))
         added = json.loads(json.dumps(fresh))
-        added["pools"].append({"name": "extra", "members": [
+        added["pools"].append({"name": "extra", "health": {"check": "tcp", "fall": 1}, "members": [
             {"name": "extra", "address": network.member_address("s2", 4)}]})
         added["vips"].append(vip("extra", network.vip[4], 7, "tcp", "extra"))
         added["access"] = [{"name": "extra", "action": "allow"}]
