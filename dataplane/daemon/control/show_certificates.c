@@ -1,5 +1,6 @@
 // The request "show.certificates": the certificates as this process has loaded them.
 #include "base/config/features/acme/acme.h"
+#include "base/transport/tls/tls_chain.h"
 #include "dataplane/daemon/control/show_priv.h"
 #include "dataplane/stream/worker/expiry.h"
 
@@ -49,12 +50,13 @@ static json_t *describe(const struct config_certificate *certificate,
                                                        : "local-ca";
     const char *state =
         validity.not_after ? expiry_state(validity, clock_realtime_ns()) : "not-loaded";
-    return json_pack("{s:s, s:s, s:b, s:o, s:s, s:o?, s:I, s:I}", "name", certificate->name,
-                     "state", state, "used", loaded != NULL, "names",
-                     list_names(certificate, loaded), "source", source, "file",
-                     certificate->chain ? ipc_text(certificate->chain) : NULL, "not_before_ms",
-                     (json_int_t)validity.not_before * 1000, "not_after_ms",
-                     (json_int_t)validity.not_after * 1000);
+    const char *flaw = tls_chain_flaw(loaded);
+    return json_pack(
+        "{s:s, s:s, s:b, s:o, s:s, s:o?, s:I, s:I, s:o*}", "name", certificate->name, "state",
+        state, "used", loaded != NULL, "names", list_names(certificate, loaded), "source", source,
+        "file", certificate->chain ? ipc_text(certificate->chain) : NULL, "not_before_ms",
+        (json_int_t)validity.not_before * 1000, "not_after_ms",
+        (json_int_t)validity.not_after * 1000, "chain_problem", flaw ? ipc_text(flaw) : NULL);
 }
 
 static void add_file(json_t *rows, const char *path, const char *key, struct tls_validity validity)

@@ -71,6 +71,7 @@ class Chains(StreamTest):
                       ["private"]):  # a private CA may issue from its root
             self.write(parts)
             self.assertNotIn("warnings", plane.reload(), parts)
+            self.assertEqual("", plane.ctl("show", "certificates").stderr, parts)
         self.assertNotIn(EVENT, plane.process.said())
 
     def test_a_broken_chain_is_reported_at_a_reload(self):
@@ -89,6 +90,8 @@ class Chains(StreamTest):
             self.write(parts)
             self.assertIn(words, plane.ctl("reload").stderr, parts)
             plane.process.wait_for_words(words, 5)
+            if "previous" not in words:
+                self.assertIn(words, plane.ctl("show", "certificates").stderr, parts)
 
     def test_a_broken_chain_is_reported_at_a_check_and_a_start(self):
         identity = pathlib.Path(self.lab.path("identity.pem"))

@@ -67,6 +67,8 @@ static enum error view_loaded(const json_t *result, bool all, FILE *out, FILE *n
             print_note(row, NULL, "no listener or backend uses it", notes);
         else if (get_integer(row, "not_after_ms") == 0)
             print_note(row, NULL, "not issued or not stored yet; see weirctl acme list", notes);
+        else if (get_text(row, "chain_problem"))
+            print_note(row, NULL, get_text(row, "chain_problem"), notes);
     }
     const char *ca_file = get_text(json_object_get(result, "local_ca"), "file");
     if (ca_file)
