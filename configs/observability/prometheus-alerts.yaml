@@ -319,6 +319,29 @@ groups:
         annotations:
           summary: "VIP {{ $labels.vip }} fails over 10 % of its new clients."
           description: Run `weirctl show failures`, and `weirctl show drops --by-vip`.
+      # Weir sees no replies of a DSR server, and the SYNs of a flood or a scan go nowhere either.
+      # So the rule requires that most clients of a server in the same pool complete their
+      # handshakes, or that they did an hour before, at a similar rate of new flows.
+      - alert: WeirServerHandshakesFail
+        expr: |
+          increase(weir_member_flows_created_total[5m]) > 19.5
+          and increase(weir_member_handshakes_total[5m]) == 0
+          and increase(weir_member_reply_packets_total[5m]) == 0
+          and on (job, instance, pool) (
+            increase(weir_member_handshakes_total[5m])
+              > clamp_min(increase(weir_member_flows_created_total[5m]) / 2, 19.5)
+            or increase(weir_member_handshakes_total[5m] offset 1h)
+                > clamp_min(increase(weir_member_flows_created_total[5m] offset 1h) / 2, 19.5)
+              and increase(weir_member_flows_created_total[5m])
+                / increase(weir_member_flows_created_total[5m] offset 1h) > 0.5 < 10
+            or ALERTS{alertname="WeirServerHandshakesFail", alertstate="firing"})
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "No client completes a handshake with {{ $labels.pool }}/{{ $labels.member }}."
+          description: >-
+            Run `weirctl show handshakes`. A DSR or tunnel server needs the VIP on its loopback
+            interface, and must not filter by reverse path. health.via-vip checks both.
       - alert: WeirLinkDown
         expr: weir_port_link_up == 0
         for: 1m

@@ -101,6 +101,9 @@
       "1 for the state in weirctl show pools.")                                                    \
     T(COUNTER_MEMBER_CHANGES, false, "weir_member_state_changes_total", STATS_COUNTER,             \
       TABLES_MEMBER_SLOTS, "Changes of weir_member_state.")                                        \
+    T(COUNTER_MEMBER_HANDSHAKES, false, "weir_member_handshakes_total", STATS_COUNTER,             \
+      TABLES_MEMBER_SLOTS,                                                                         \
+      "TCP handshakes of a server that weirctl show handshakes has timed. Updated each minute.")   \
     X(COUNTER_POOL_DOWN, pool_down, "weir_pool_down_members", STATS_GAUGE, TABLES_POOL_SLOTS,      \
       "Servers of a pool that fail their health check, excluding drained servers.")                \
     X(COUNTER_POOL_PANICS, pool_panics, "weir_pool_panics", STATS_GAUGE, TABLES_POOL_SLOTS,        \

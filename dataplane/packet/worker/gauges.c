@@ -29,10 +29,13 @@ static void begin_period(const struct plane *plane, uint32_t slot, struct member
     uint64_t counts[HANDSHAKE_BUCKETS] = {0};
     for (uint32_t i = 0; i < plane->worker_count; i++)
         handshakes_add(&plane->workers[i]->stage.handshakes, slot, counts);
+    uint64_t total = 0;
     for (uint32_t i = 0; i < HANDSHAKE_BUCKETS; i++) {
         gauges->handshakes[0][i] = gauges->handshakes[1][i];
         gauges->handshakes[1][i] = (uint32_t)counts[i];
+        total += counts[i];
     }
+    stats_set(gauge(plane, COUNTER_MEMBER_HANDSHAKES, slot), total);
 }
 
 static void sample_member(void *context, const struct plane_member_view *view)

@@ -103,12 +103,12 @@ static uint64_t local_flows(void *context, uint32_t slot)
 }
 
 // Counters are indexed by slot and read by name. A slot that begins a new life begins at zero: no
-// worker knows it yet, so the main thread may write there.
+// worker knows it yet, so the main thread may write there. The last writer is the main thread.
 static void relabel(struct plane *plane, const enum counter *families, size_t count, uint32_t slot,
                     bool was_used, bool used, const char *label)
 {
     for (size_t i = 0; i < count; i++) {
-        for (uint32_t w = 0; used && !was_used && w < plane->worker_count; w++)
+        for (uint32_t w = 0; used && !was_used && w <= plane->worker_count; w++)
             stats_set(stats_slot(plane->stats, families[i], w, slot), 0);
         stats_set_label(plane->stats, families[i], slot, used ? label : "");
     }
@@ -166,7 +166,8 @@ static void label_members(struct plane *plane, const struct tables *old, const s
     static const enum counter families[] = {
         COUNTER_MEMBER_PACKETS,     COUNTER_MEMBER_BYTES,         COUNTER_MEMBER_REPLY_PACKETS,
         COUNTER_MEMBER_REPLY_BYTES, COUNTER_MEMBER_FLOWS_CREATED, COUNTER_MEMBER_FLOWS,
-        COUNTER_MEMBER_REFUSALS,    COUNTER_MEMBER_FINISHED,      COUNTER_MEMBER_CHANGES};
+        COUNTER_MEMBER_REFUSALS,    COUNTER_MEMBER_FINISHED,      COUNTER_MEMBER_CHANGES,
+        COUNTER_MEMBER_HANDSHAKES};
     uint32_t old_limit = old ? old->member_limit : 0;
     for (uint32_t slot = 1; slot < RTE_MAX(old_limit, now->member_limit); slot++) {
         bool was_used = slot < old_limit && old->members[slot].used;

@@ -472,6 +472,24 @@ class Incidents(harness.LabTest):
             start_echo(member, name, "tcp", 80)
         scene.watch(scene.test.plane(network, config, driver))
 
+    @incident("WeirServerHandshakesFail", r"\nweb +s1 +[1-9]\d* .*\nweb +s2 +0 ")
+    def test_a_server_without_checks_lacks_its_vip(scene):
+        network, driver = OneArm(scene.lab, members=2), best_driver()
+        config = network.configuration(driver)
+        config["pools"] = [{"name": "web", "forward": "direct", "members": network.pool_members()}]
+        config["vips"] = [vip("web", network.vip[4], 80, "tcp", "web")]
+        take_vip(network.members["s1"], network.vip[4])
+        start_echo(network.members["s1"], "s1", "tcp", 80)
+        scene.watch(scene.test.plane(network, config, driver))
+        for _ in range(4):
+            connect_to_vip(scene, network)
+
+        def is_counted():
+            now, labels = scene.scrape(), '{pool="web",member="s1"}'
+            return (2 * now[f"weir_member_handshakes_total{labels}"]
+                    > now[f"weir_member_flows_created_total{labels}"])
+        wait_until(lambda: time.sleep(1) or is_counted(), 150, "the update of each minute")
+
     @incident("WeirLinkDown", r"\nfront .*down")
     def test_a_cable_is_pulled(scene):
         network = start_packet_plane(scene, best_driver())
