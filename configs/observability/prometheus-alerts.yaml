@@ -564,12 +564,12 @@ groups:
           summary: "The clock of node {{ $labels.node }} is not set, or differs from the cluster's."
           description: Run `weirctl cluster`, and check NTP.
       - alert: WeirClusterDiskFull
-        expr: weir_cluster_disk_full > 0
+        expr: weir_cluster_disk_full > 0 or weir_cluster_disk_free_bytes < 1048576
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "The state disk of {{ $labels.instance }} is full."
-          description: The node rejects changes until there is space.
+          description: Changes fail until there is space. Run `weirctl cluster`.
       - alert: WeirClusterDiskFailed
         expr: weir_cluster_disk_failed > 0
         for: 1m

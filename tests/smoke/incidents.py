@@ -68,7 +68,7 @@ class Scene:
         self.here = self.lab.namespace("here")
         self.authority = Authority(self.lab.path("ca"))
         self.plane = self.control = self.config = self.before = self.bad = None
-        self.control_options = []
+        self.control_options, self.state = [], None
         self.is_starved = False  # on purpose; otherwise a busy machine must raise no alert
 
     def serve(self, port, certificate=None):
@@ -93,6 +93,8 @@ class Scene:
     def watch(self, plane, under=()):
         self.plane, self.here = plane, plane.namespace
         self.control = Control(plane.socket, harness.BUILD, config=plane.file)
+        if self.state:
+            self.control.command[self.control.command.index("--state") + 1] = self.state
         self.control.command[:0] = under
         self.control.command += self.control_options
         self.test.addCleanup(harness.assert_clean_end, self.control.start(self.here))

@@ -1,6 +1,7 @@
 #include "controlplane/daemon/api/cluster_metrics.h"
 
 #include <string.h>
+#include <sys/statvfs.h>
 
 // One of them is 1.
 static void tell_role(struct metrics *metrics, const char *role)
@@ -60,7 +61,16 @@ static void tell_messages(struct metrics *metrics, const struct cluster_counts *
                    counts->strangers);
 }
 
-void tell_cluster(struct metrics *metrics, const struct cluster *cluster)
+bool read_free_bytes(const char *folder, uint64_t *bytes)
+{
+    struct statvfs disk;
+    if (statvfs(folder, &disk) < 0 || disk.f_blocks == 0)
+        return false;
+    *bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
+    return true;
+}
+
+void tell_cluster(struct metrics *metrics, const struct cluster *cluster, const char *folder)
 {
     static const struct stats_family flushes = {
         .name = "weir_cluster_journal_flush_duration_seconds",
@@ -74,6 +84,11 @@ void tell_cluster(struct metrics *metrics, const struct cluster *cluster)
     metrics_single(metrics, "weir_cluster_journal_bytes", STATS_GAUGE,
                    "Size of the Raft journal: the snapshot and the entries after it.",
                    counts.journal_bytes);
+    // The journal writes into space that it has prepared, so it may notice a full disk late.
+    uint64_t free_bytes;
+    if (read_free_bytes(folder, &free_bytes))
+        metrics_single(metrics, "weir_cluster_disk_free_bytes", STATS_GAUGE,
+                       "Free space on the disk of the state directory.", free_bytes);
     metrics_begin(metrics, &flushes);
     metrics_histogram(metrics, &flushes, "", counts.flushes);
 }

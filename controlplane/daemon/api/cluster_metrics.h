@@ -4,4 +4,8 @@
 #include "controlplane/cluster/cluster.h"
 #include "controlplane/metrics/metrics.h"
 
-void tell_cluster(struct metrics *metrics, const struct cluster *cluster);
+// `folder` is the state directory.
+void tell_cluster(struct metrics *metrics, const struct cluster *cluster, const char *folder);
+
+// Returns false if the file system of `folder` does not report a size.
+bool read_free_bytes(const char *folder, uint64_t *bytes);

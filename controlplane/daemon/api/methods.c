@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "controlplane/api/outcome.h"
 #include "controlplane/cluster/identity.h"
+#include "controlplane/daemon/api/cluster_metrics.h"
 #include "controlplane/daemon/services.h"
 
 // The status that says most to programs that know nothing of our codes (RFC 9110 section 15).
@@ -583,13 +584,17 @@ void get_cluster(void *context, const struct api_request *request, struct api_an
     json_t *differences =
         request->caller->role >= RIGHTS_VIEWER ? file_store_differences(controlplane->store) : NULL;
     uint32_t oldest = cluster_oldest_version(controlplane->cluster);
-    api_answer_json(
-        answer, json_pack("{s:I, s:I, s:I, s:I, s:i, s:b, s:b, s:o*, s:o*, s:o?}", "member",
-                          (json_int_t)view.id, "leader", (json_int_t)view.leader, "term",
-                          (json_int_t)view.term, "applied", (json_int_t)view.applied, "voters",
-                          (int)view.voters, "disk_full",
-                          cluster_disk_error(controlplane->cluster) == ERROR_NO_SPACE,
-                          "replicating", cluster_bulk(controlplane->cluster).is_recent, "members",
-                          node_status_members(controlplane), "file_differences", differences,
-                          "cluster_version", oldest ? json_integer(oldest) : NULL));
+    uint64_t bytes;
+    json_t *free_bytes =
+        read_free_bytes(controlplane->folder, &bytes) ? json_integer((json_int_t)bytes) : NULL;
+    api_answer_json(answer,
+                    json_pack("{s:I, s:I, s:I, s:I, s:i, s:b, s:b, s:o*, s:o*, s:o?, s:o*}",
+                              "member", (json_int_t)view.id, "leader", (json_int_t)view.leader,
+                              "term", (json_int_t)view.term, "applied", (json_int_t)view.applied,
+                              "voters", (int)view.voters, "disk_full",
+                              cluster_disk_error(controlplane->cluster) == ERROR_NO_SPACE,
+                              "replicating", cluster_bulk(controlplane->cluster).is_recent,
+                              "members", node_status_members(controlplane), "file_differences",
+                              differences, "cluster_version", oldest ? json_integer(oldest) : NULL,
+                              "disk_free_bytes", free_bytes));
 }

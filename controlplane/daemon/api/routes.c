@@ -121,7 +121,7 @@ static void tell_own(struct metrics *metrics, struct controlplane *controlplane)
     metrics_begin(metrics, &families[SCRAPES]);
     metrics_histogram(metrics, &families[SCRAPES], "", &controlplane->scrapes);
     write_budgets(metrics, plane_view(controlplane->plane).heartbeat);
-    tell_cluster(metrics, controlplane->cluster);
+    tell_cluster(metrics, controlplane->cluster, controlplane->folder);
     node_status_measure(controlplane, metrics);
     controlplane->refused += metrics->refused;
     metrics_single(metrics, "weir_controlplane_refused_samples_total", STATS_COUNTER,

@@ -27,7 +27,7 @@ from members import take_vip
 from name_server import NameServer, with_resolv_conf
 from networks import OneArm, Routed, address, vip
 from plane import TAP, Plane, best_driver
-from servers import start_echo
+from servers import start_echo, wait_for_listener
 from streams import HOST, backend, request_once
 
 QUICK = {"slow-threshold": "50ms"}
@@ -136,6 +136,27 @@ def flood_a_paused_worker(scene, driver):
                 time.sleep(0.001)
         scene.plane.process.signal(signal.SIGCONT)
     wait_until(lambda: 9000 <= counted() - before <= 10100, 30, "each packet to be counted once")
+
+
+def start_redis(scene, *options):
+    redis = scene.here.start("redis", "redis-server", "--bind", HOST, "--port", str(NOBODY),
+                             "--save", "", "--dir", scene.lab.folder, *options)
+    wait_for_listener(scene.here, redis, NOBODY)
+
+
+def relay_to_redis(scene, **more):
+    check = {"check": "tcp", "send": "PING\r\n", "expect": "+PONG", "interval": "200ms"}
+    scene.start(backend("app", NOBODY, health=check, **more),
+                listener={"protocol": "tcp", "backend": "app"}, routes=[])
+
+
+def start_full_redis(scene):
+    """Another client has the only place."""
+    start_redis(scene, "--maxclients", "1")
+    with scene.here.entered():
+        holder = scene.test.enterContext(socket.create_connection((HOST, NOBODY)))
+    holder.sendall(b"PING\r\n")
+    scene.test.assertEqual(b"+PONG\r\n", holder.recv(99))
 
 
 def start_patroni(scene):
@@ -307,6 +328,15 @@ class Incidents(harness.LabTest):
         scene.test.assertEqual(set(), scene.alerts())
         hosts.write_text("", encoding="utf-8")
 
+    @incident("WeirNameUnresolved", "app.test does not resolve: A query failed: .*an error")
+    def test_the_name_server_fails(scene):
+        names = NameServer(scene.test, scene.here, itertools.repeat([HOST]))
+        scene.start(at(f"app.test:{GOOD}"), under=with_resolv_conf(scene.lab))
+        scene.wait_for_metric("weir_unresolved_names", 0)
+        names.answers = itertools.repeat(None)
+        scene.wait_for_metric("weir_unresolved_names", 1)
+        scene.test.assertIn("app.test does not resolve", scene.ctl("show", "failures"))
+
     @incident("WeirDiscoveryStale", r"stale .*\napp: .*No such file")
     def test_discovery_is_stale(scene):
         servers = pathlib.Path(scene.lab.path("servers.yaml"))
@@ -338,10 +368,12 @@ class Incidents(harness.LabTest):
         scene.plane.reload()
         scene.test.assertRegex(scene.ctl("doctor"), r"/crl expires on")
 
-    @incident("WeirCertificateExpires", r"api\S* +expired .*--certificate")
+    @incident("WeirCertificateExpires",
+              r"api\S* +expired .*--certificate\n\S+ +valid .*--client-ca-file")
     def test_the_certificate_of_the_api_has_expired(scene):
         pair = expired(scene, "api")
-        scene.control_options = ["--certificate", pair["chain"], "--key", pair["key"]]
+        scene.control_options = ["--certificate", pair["chain"], "--key", pair["key"],
+                                 "--client-ca-file", scene.authority.file]
         scene.start()
         wait_until(lambda: scene.plane.ask("show", "certificates")["files"], 30, "the API's file")
 
@@ -441,6 +473,37 @@ class Incidents(harness.LabTest):
             "rate-limits": [{"name": "api", "rate": "100/m"}],
             "rate-limit-store": {"address": f"{HOST}:{NOBODY}"}})
         scene.get("/")
+
+    @incident("WeirRateLimitStoreFailing", "the store has too many clients")
+    def test_the_store_of_rate_limits_has_too_many_clients(scene):
+        start_full_redis(scene)
+        scene.start(route={"rate-limits": ["api"]}, **{
+            "rate-limits": [{"name": "api", "rate": "100/m"}],
+            "rate-limit-store": {"address": f"{HOST}:{NOBODY}"}})
+        scene.get("/")
+
+    @incident("WeirServerDown", r"\bs1 .*down .*(reset|without the expected reply)")
+    def test_a_relayed_redis_has_too_many_clients(scene):
+        start_full_redis(scene)
+        relay_to_redis(scene)
+
+    @incident("WeirServerDown", r"\bs1 .*down ")
+    def test_a_relayed_redis_expects_no_proxy_header(scene):
+        start_redis(scene)
+        relay_to_redis(scene, connections={"send-proxy-protocol": "on"})
+
+    @incident("WeirClusterDiskFull", "the state disk of this node")
+    def test_another_program_fills_the_state_disk(scene):
+        disk = pathlib.Path(scene.lab.path("disk"))
+        disk.mkdir()
+        run(["mount", "-t", "tmpfs", "-o", "size=8m,mode=755", "weir", str(disk)])
+        scene.test.addCleanup(run, ["umount", "--lazy", str(disk)])
+        scene.state = str(disk / "state")
+        scene.start()
+        scene.test.assertEqual(set(), scene.alerts())
+        scene.test.assertNotIn("disk", scene.ctl("cluster"))
+        with scene.test.assertRaises(OSError):
+            (disk / "filler").write_bytes(bytes(8 << 20))
 
     @incident("WeirClusterNoLeader", r"\nm2 .*unreachable")
     def test_the_quorum_is_lost(scene):

@@ -67,6 +67,10 @@ static enum error view_cluster(const json_t *result, bool all, FILE *out, FILE *
     fflush(out);
     print_problems(json_object_get(result, "members"), notes);
     print_file_differences(json_object_get(result, "file_differences"), notes);
+    const json_t *free_bytes = json_object_get(result, "disk_free_bytes");
+    if (!error && !get_flag(result, "disk_full") && free_bytes &&
+        json_integer_value(free_bytes) < 1 << 20) // as in the alert WeirClusterDiskFull
+        fputs("the state disk of this node has less than 1 MiB free, so changes may fail\n", notes);
     if (!error && get_flag(result, "disk_full"))
         fputs("the state disk of this node is full, so it rejects changes\n", notes);
     else if (!error && leader == 0)
