@@ -21,10 +21,10 @@
 // A client is only a load, and waits its turn, while this part of what it holds is younger.
 #define YOUNG_MS   2000U
 #define YOUNG_PART 4U
-// That ends once another client has waited this long, until none has been above its share for a
-// while.
+// A load stops at its share too once another client has waited this long in the listen queue.
 #define WAIT_MAX_MS 1000U
-#define STRICT_NS   (10 * NANOSECONDS_PER_SECOND)
+// That rule applies until no client has been above its share for this long.
+#define STRICT_NS (10 * NANOSECONDS_PER_SECOND)
 // One round closes this part of the connections, and at least one.
 #define BATCH_PART 64U
 #define BATCH_MAX  64U

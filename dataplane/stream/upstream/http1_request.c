@@ -43,8 +43,7 @@ static bool send_body(struct upstream *upstream, const struct body_slice *slice)
 void http1_update_flow(struct upstream *upstream)
 {
     struct connection *connection = upstream->connection->connection;
-    // A server may close while the request's body still flows, and a slow client reads the
-    // response.
+    // A server may close during the upload, while a slow client has yet to get its response.
     connection->drains = upstream->responding;
     connection_receive(connection, !upstream->paused);
     upstream->accepts_body = http1_can_send(connection);
