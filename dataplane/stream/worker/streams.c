@@ -164,6 +164,14 @@ void streams_hand_out(struct streams *streams, const struct worker_change *chang
     streams_reset_unusable(streams);
 }
 
+// Returns a worker's budget. A reload can change it through `compression-memory`.
+static uint64_t connection_memory(const struct streams *streams, const struct config *config)
+{
+    return min_u64(memory_budget_connections(config, &streams->cores, streams->host_bytes) /
+                       streams->planned_workers,
+                   streams->connection_bytes_max);
+}
+
 // Every worker goes on by the plan's configuration, and by what is known of hosts now.
 static void adopt(struct streams *streams, struct streams_plan *plan)
 {
@@ -171,6 +179,8 @@ static void adopt(struct streams *streams, struct streams_plan *plan)
     if (plan->log_file)
         access_log_direct(streams->log, plan->log_file); // before there are records for it
     add_generation(streams, plan->holders);
+    for (uint32_t w = 0; w < streams->worker_count; w++)
+        streams->workers[w].connection_bytes = connection_memory(streams, plan->config);
     streams_hand_out(streams, plan->changes);
     listen_sockets_free(streams->sockets);
     streams->sockets = plan->sockets;
@@ -345,11 +355,6 @@ struct stream_cores streams_choose_cores(const struct config *config)
     return config_stream_cores(config, &allowed, host_cpu_quota(""), host_memory_bytes(""));
 }
 
-static uint64_t connection_memory(const struct config *config, const struct stream_cores *cores)
-{
-    return memory_budget_connections(config, cores, host_memory_bytes(""));
-}
-
 // A resource limit also counts the pools and stacks that are mapped by now, however little of them
 // is used. A quarter of what they leave stays for the allocator's overhead and for reloads.
 static void fit_resource_limits(struct streams *streams)
@@ -363,8 +368,7 @@ static void fit_resource_limits(struct streams *streams)
                         LOG_UINT("limit_bytes", 2 * quarter),
                         LOG_STRING("remedy", "limit the memory by a cgroup instead"));
         worker->memory_bytes = min_u64(worker->memory_bytes, 2 * quarter);
-        worker->connection_bytes =
-            min_u64(worker->connection_bytes, (3 * quarter) - worker->memory_bytes);
+        streams->connection_bytes_max = (3 * quarter) - worker->memory_bytes;
     }
 }
 
@@ -421,6 +425,9 @@ enum error streams_create(const struct config *config, const char *socket_path, 
         snprintf(why, ERRBUF_SIZE, "out of memory for the stream workers");
         return ERROR_NO_MEMORY;
     }
+    made->cores = cores;
+    made->host_bytes = host_memory_bytes("");
+    made->connection_bytes_max = UINT64_MAX;
     made->feed = feed;
     made->bans = bans;
     made->links = links;
@@ -447,7 +454,7 @@ enum error streams_create(const struct config *config, const char *socket_path, 
         worker->awaits_takeover = inherited;
         worker->core = cores.limit ? STREAMS_ANY_CORE : cores.cpus[i];
         worker->memory_bytes = cores.memory_bytes;
-        worker->connection_bytes = connection_memory(config, &cores) / count;
+        worker->connection_bytes = connection_memory(made, config);
         worker->ring_bytes = ring_bytes;
         worker->config = &config->stream;
         worker->node_cache = made->cache;

@@ -1,6 +1,7 @@
 // What the files of this room share.
 #pragma once
 
+#include "base/config/model/stream_cores.h"
 #include "dataplane/stream/observe/access_log.h"
 #include "dataplane/stream/worker/listen_sockets.h"
 #include "dataplane/stream/worker/names.h"
@@ -39,6 +40,9 @@ struct streams {
         uint32_t round;    // in which the slot was last in the configuration
     } backend_states[LEDGER_BACKEND_SLOTS], server_states[LEDGER_SERVER_SLOTS];
     uint32_t states_round;
+    struct stream_cores cores;     // as chosen at the start
+    uint64_t host_bytes;           // the memory limit at the start
+    uint64_t connection_bytes_max; // per worker, as the resource limits allow
     uint32_t planned_workers;
     uint32_t worker_count; // that have started
     struct stream_worker workers[];

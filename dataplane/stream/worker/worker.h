@@ -20,10 +20,11 @@ struct worker_change {
 
 struct stream_worker {
     uint32_t index, core;
-    uint64_t memory_bytes, connection_bytes, ring_bytes; // final before its first generation
-    const struct config_stream *config;                  // until it has started
-    int numa_node;                                       // NUMA_NONE: its memory may be anywhere
-    unsigned arena;                                      // of its heap
+    uint64_t memory_bytes, ring_bytes;  // final before its first generation
+    _Atomic uint64_t connection_bytes;  // applies from its next generation on
+    const struct config_stream *config; // until it has started
+    int numa_node;                      // NUMA_NONE: its memory may be anywhere
+    unsigned arena;                     // of its heap
     pthread_t thread;
     struct transport *transport;
     struct proxy *proxy;

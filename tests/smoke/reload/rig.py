@@ -176,7 +176,9 @@ class Rig:
                 case.name for case in batch.cases
                 if case.group and re.search(probes.SHOWS[command] or "^$", case.path)] or [None]
             # Removed servers stay while they have work, and an election changes the priority.
-            if '"removed"' in text or (command == "vrrp" and "priority" in text):
+            # The connections' budget depends on the number of workers.
+            if ('"removed"' in text or (command == "vrrp" and "priority" in text) or
+                    "connection-memory-mib" in text):
                 continue
             for owner in owners:
                 seen[owner][command] = f"{seen[owner].get(command, '')}{text}\n"

@@ -1,6 +1,8 @@
 """One client cannot take a node from the others, and loses nothing on a node with room."""
 
 import contextlib
+import json
+import pathlib
 import re
 import select
 import socket
@@ -213,6 +215,10 @@ class Fairness(harness.LabTest):
             self.assertLess(self.plane.ask("show", "workers")["stream_workers"][0]["memory_bytes"],
                             1 << 20)
         wait_until(lambda: budget()["used"] == 0, 30, "the memory's return")
+        config = json.loads(pathlib.Path(self.plane.file).read_bytes())
+        config["stream"]["compression-memory"] = "16MiB"
+        self.plane.reload(config)
+        wait_until(lambda: budget()["limit"] == 48, 30, "the budget of a fresh start")
 
 
 if __name__ == "__main__":
