@@ -24,7 +24,8 @@ class Changes:
             scene.fail_to_upgrade()
             scene.upgrade()
             for load in scene.loads:
-                scene.remove_and_restore([load])
+                if not (self.stalls and load.refetches):
+                    scene.remove_and_restore([load])
             scene.settle()
 
     def kill_at_each_step(self, victim):

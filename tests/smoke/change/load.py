@@ -45,6 +45,7 @@ class Load:
     pause = 0.4  # seconds between two steps
     removal = NO_EFFECT  # what a step sees after a reload has removed the feature
     is_new = False  # the last release lacks the feature
+    refetches = False  # a removal deletes what only a peer can give back
 
     def __init__(self, scene):
         self.scene, self.node, self.peers = scene, scene.node, scene.peers

@@ -245,6 +245,7 @@ class Logins(Load):
     """The keys come from `jwks-url`. Each user has a rate limit."""
     covers = ("filter:authentication filter-service:auth filter:identity_headers "
               "filter:identity_limit")
+    refetches = True
     users = itertools.count()
 
     def __init__(self, scene):
