@@ -133,6 +133,16 @@ class StatusPage(harness.SharedLabTest):
         self.browser.wait_for("#caller", role)
         self.browser.open(f"{PAGE}#{section}")
 
+    def wait_until_loaded(self):
+        """The page asks for a table again only once all tables of the section have arrived."""
+        def has_asked_again():
+            urls = self.browser.evaluate("performance.getEntriesByType('resource')"
+                                         ".map((e) => e.name)")
+            tables = [url for url in urls if "/v1/dataplane/" in url]
+            return len(set(tables)) < len(tables)
+        self.browser.evaluate("performance.clearResourceTimings()")
+        wait_until(has_asked_again, 30, "the section's second refresh")
+
     def api(self, path, role=None, body=None):
         headers = {"Authorization": f"Bearer {self.tokens[role]}"} if role else {}
         response = request_once(path, headers, None if body is None else json.dumps(body), 9600)
@@ -273,6 +283,7 @@ class StatusPage(harness.SharedLabTest):
             self.assertEqual("127.0.0.1:9003", self.browser.evaluate(
                 "document.querySelector(arguments[0]).value", f"{SERVERS} input"))
         self.open("backends", "viewer")
+        self.wait_until_loaded()  # the rows above would move the field away from the click
         self.browser.click(f"{SERVERS} input")
         self.browser.press("127.0.0.1:9003")
         assert_found()
@@ -519,7 +530,7 @@ class StatusPage(harness.SharedLabTest):
 
     def test_a_hung_control_plane_leaves_figures_with_their_age(self):
         self.open("pools?parent=web", "viewer")
-        self.browser.wait_for("[data-key='web/s1']", "active")
+        self.wait_until_loaded()
         with stopped(self.control.process.pid):
             self.browser.wait_for("#problem", "The control plane does not respond")
             self.assert_stale("s1 web 10.2.0.11 active")
@@ -527,7 +538,7 @@ class StatusPage(harness.SharedLabTest):
 
     def test_it_recovers_when_the_daemons_restart(self):
         self.open("backends?parent=app", "viewer")
-        self.browser.wait_for("[data-key='app/s1']", "active")
+        self.wait_until_loaded()
         tabs = self.browser.texts("nav a")
         harness.assert_clean_end(self.dataplane)
         self.browser.wait_for("#problem", "The data plane is not running")
