@@ -20,6 +20,7 @@
 #include "base/os/clock.h"
 #include "base/os/descriptors.h"
 #include "base/os/file.h"
+#include "base/os/host.h"
 #include "base/os/notify.h"
 #include "base/os/wakeup.h"
 #include "base/placement/placement.h"
@@ -500,6 +501,9 @@ static int run(struct daemon *daemon, const struct source *source, struct takeov
     takeover_end(takeover, error ? why : NULL);
     if (error) {
         log_error("cannot start", LOG_STRING("why", why));
+        if (error == ERROR_NO_MEMORY && host_mappable_bytes("") != UINT64_MAX)
+            log_error("RLIMIT_DATA or RLIMIT_AS is set, and counts unused pages too",
+                      LOG_STRING("remedy", "raise it, or limit the memory by a cgroup instead"));
         if (!is_successor)
             source_explain_failure(source);
     } else {

@@ -190,6 +190,13 @@ class Memory(StreamTest):
         self.assertLess(granted, 64 * MIB)
         self.assertGreater(granted, 16 * MIB)
 
+    def test_a_start_names_the_resource_limit_that_stops_it(self):
+        self.skip_under_sanitizer()
+        plane = self.new_plane(sites(1))
+        plane.under = ["prlimit", f"--data={200 * MIB}"]
+        self.assertEqual(1, plane.launch().wait(30))
+        self.assertIn("RLIMIT_DATA or RLIMIT_AS is set", plane.process.said())
+
 
 if __name__ == "__main__":
     harness.main()
