@@ -82,12 +82,17 @@ static inline struct memory_usage *buffers_usage(struct buffers *buffers)
     return (struct memory_usage *)buffers;
 }
 
-// Returns true below a sixteenth of the limit, 16 MiB and 256 transfers. Requests may then hold
-// more, to save system calls. The fixed bounds keep a crowd of slow uploads from doing so.
+// Returns true below a sixteenth of the limit and 16 MiB. Requests may then hold more, to save
+// system calls. The fixed bound keeps a crowd of slow uploads from doing so on a large machine.
 static inline bool memory_is_ample(const struct memory_usage *usage)
 {
-    return usage->transfers < 256 && usage->used_bytes < 16U << 20 &&
-           usage->used_bytes < usage->limit_bytes / 16;
+    return usage->used_bytes < 16U << 20 && usage->used_bytes < usage->limit_bytes / 16;
+}
+
+// Returns the size of a request's first read, all of which may have to wait for a server.
+static inline uint32_t memory_first_read_max(const struct memory_usage *usage)
+{
+    return memory_is_ample(usage) && usage->used_bytes < 2U << 20 ? WINDOW_MAX : WINDOW_MIN;
 }
 
 // Returns the size of the largest read. What a stalled receiver does not take has to wait.
@@ -137,7 +142,7 @@ static inline void memory_reserve(struct memory_usage *usage, int64_t bytes)
 void *buffers_allocate(struct buffers *buffers, size_t size);
 // Returns a buffer of a fixed size, for bytes whose number is not known yet.
 struct buffer *buffer_take(struct buffers *buffers, enum buffer_kind kind);
-// Returns one for a read of `*size` bytes, or a small one for fewer, to which it lowers `*size`.
+// Returns a buffer for a read of `*size` bytes. Lowers `*size` if only a small one can be had.
 struct buffer *buffer_take_for_read(struct buffers *buffers, uint32_t *size);
 // Returns a buffer of exactly this capacity.
 struct buffer *buffer_create(struct buffers *buffers, uint32_t capacity);

@@ -602,7 +602,7 @@ static uint32_t receive_window(struct connection *connection)
     struct client *client = connection->context;
     if (expects_body(client))
         return exchange_body_window(&client->stream->exchange);
-    return memory_is_ample(buffers_usage(scratch_of(client)->buffers)) ? WINDOW_MAX : WINDOW_MIN;
+    return memory_first_read_max(buffers_usage(scratch_of(client)->buffers));
 }
 
 static void end_if_banned(struct client *client)
