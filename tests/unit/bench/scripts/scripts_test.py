@@ -139,11 +139,11 @@ class Dpdk(unittest.TestCase):
         lines = self.commands(*V4, "--syn", "--flows", "1000", "--rate", "max", "--seconds", "3")
         for line in ("range 0 proto tcp", "range 0 tcp flag clr all", "range 0 tcp flag set syn",
                      "range 0 src ip 10.1.0.60 10.1.0.60 10.1.0.60 0.0.0.0",
-                     "range 0 src port 1024 1024 2023 1", "range 0 size 64 64 64 0",
-                     "set 0 rate 100"):
+                     "range 0 src port 1024 1024 2023 1", "range 0 size 64 64 64 0"):
             self.assertIn(line, lines)
-        self.assertEqual(["range 0 tcp flags syn", "enable 0 range", "clear all stats", "start 0",
-                          "delay 3000", "stop 0", "delay 2000"], lines[-7:])
+        self.assertEqual(["range 0 tcp flags syn", "enable 0 range", "set 0 rate 100",
+                          "clear all stats", "start 0", "delay 3000", "stop 0", "delay 2000"],
+                         lines[-8:])
 
     def test_the_server_is_announced_before_the_trial(self):
         lines = self.commands(*V4, "--answer", "10.2.0.50")
@@ -167,6 +167,11 @@ class Dpdk(unittest.TestCase):
         code, _, errors = run(DPDK, *V4, "--rate", "15M")
         self.assertEqual(2, code)
         self.assertIn("101 % of --link 10", errors)
+
+    def test_the_sizes_precede_the_rate(self):
+        for size, line in ("128", "set 0 size 128"), ("imix", "set 0 seq_cnt 12"):
+            lines = self.commands(*V4, "--size", size, "--rate", "max")
+            self.assertLess(lines.index(line), lines.index("set 0 rate 100"))
 
     def test_imix_is_a_sequence(self):
         lines = self.commands(*V4, "--size", "imix", "--flows", "5")
