@@ -206,6 +206,7 @@ alone = [
   'macro_etcd', # a busy machine causes elections
   'api_texts', # a node must validate the largest file before a deadline
   'demo', # compares the machine's mounts before and after
+  'busy_workers_long', # a failing upgrade of 64 workers must end before the ports' deadline
 ]
 # A build with sanitizers leaves these out. They measure or compile.
 plain = ['assignments', 'beside_dpvs', 'cases', 'claims', 'course', 'end_to_end', 'exercises',
