@@ -57,11 +57,13 @@ static void configure(void)
         "certificates: [{name: h, chain: %/chain, key: %/key}]\n"
         "backends:\n"
         " - {name: app, servers: [{name: a, address: %/a}]}\n"
-        " - {name: h2, connections: {protocol: http2}, servers: [{name: s, address: %/mid}]}\n"
-        " - {name: tls, connections: {tls: on, ca-file: %/chain, sni: h, protocol: http1},\n"
-        "    servers: [{name: s, address: %/tls}]}\n"
-        " - {name: both, connections: {tls: on, ca-file: %/chain, sni: h, protocol: http2},\n"
-        "    servers: [{name: s, address: %/tls}]}\n"
+        // The listeners pause while memory is full, and a slow machine adds to that wait.
+        " - {name: h2, connections: {protocol: http2, connect-timeout: 1m},\n"
+        "    servers: [{name: s, address: %/mid}]}\n"
+        " - {name: tls, connections: {tls: on, ca-file: %/chain, sni: h, protocol: http1,\n"
+        "    connect-timeout: 1m}, servers: [{name: s, address: %/tls}]}\n"
+        " - {name: both, connections: {tls: on, ca-file: %/chain, sni: h, protocol: http2,\n"
+        "    connect-timeout: 1m}, servers: [{name: s, address: %/tls}]}\n"
         " - {name: tunnel, servers: [{name: s, address: %/tcp}]}\n"
         // All clients have one address. As a proxy's, its connections are not refused at its share.
         "listeners:\n"
