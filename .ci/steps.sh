@@ -146,8 +146,8 @@ step_libraries() {
 
 step_fuzz() {
     tools/install-packages lint test &&
-        setup_sanitized build-ci-fuzz -Dfuzzer=true -Db_sanitize=address,undefined -Doptimization=1 &&
-        sanitized tests/fuzz/run build-ci-fuzz
+        setup_sanitized build-ci-fuzz -Dfuzzer=true -Db_sanitize=address,undefined \
+            -Doptimization=1 && sanitized tests/fuzz/run build-ci-fuzz
 }
 
 step_hardware() {

@@ -407,6 +407,22 @@ static int inherit_spill(const struct streams_handover *from)
     return from && from->spill_fd >= 0 ? fcntl(from->spill_fd, F_DUPFD_CLOEXEC, 0) : -1;
 }
 
+static void init_worker(struct streams *streams, uint32_t index, const struct config *config,
+                        uint64_t ring_bytes)
+{
+    struct stream_worker *worker = &streams->workers[index];
+    worker->index = index;
+    worker->bans = streams->bans;
+    worker->spread = streams->spread ? &streams->spread[index] : NULL;
+    worker->awaits_takeover = streams->inherited;
+    worker->core = streams->cores.limit ? STREAMS_ANY_CORE : streams->cores.cpus[index];
+    worker->memory_bytes = streams->cores.memory_bytes;
+    worker->connection_bytes = connection_memory(streams, config);
+    worker->ring_bytes = ring_bytes;
+    worker->config = &config->stream;
+    worker->node_cache = streams->cache;
+}
+
 enum error streams_create(const struct config *config, const char *socket_path, struct feed *feed,
                           struct bans *bans, struct datagram_links *links,
                           const struct health_context *health,
@@ -448,16 +464,7 @@ enum error streams_create(const struct config *config, const char *socket_path, 
         snprintf(why, ERRBUF_SIZE, "cannot allocate cache.memory: %s", error_text(error));
     for (uint32_t i = 0; i < count && !error; i++) {
         struct stream_worker *worker = &made->workers[i];
-        worker->index = i;
-        worker->bans = bans;
-        worker->spread = made->spread ? &made->spread[i] : NULL;
-        worker->awaits_takeover = inherited;
-        worker->core = cores.limit ? STREAMS_ANY_CORE : cores.cpus[i];
-        worker->memory_bytes = cores.memory_bytes;
-        worker->connection_bytes = connection_memory(made, config);
-        worker->ring_bytes = ring_bytes;
-        worker->config = &config->stream;
-        worker->node_cache = made->cache;
+        init_worker(made, i, config, ring_bytes);
         error = stream_worker_start(worker, cores.available);
         if (error)
             snprintf(why, ERRBUF_SIZE, "%s", worker->why);
