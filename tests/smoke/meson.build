@@ -212,7 +212,7 @@ alone = [
 plain = ['assignments', 'beside_dpvs', 'cases', 'claims', 'course', 'end_to_end', 'exercises',
   'first_run', 'macro', 'macro_etcd', 'macro_features', 'pktgen', 'qualify', 'shared_writes']
 # These check memory use or repeat more often without sanitizers, so they run in both builds.
-both = ['http_load', 'large_responses', 'log_copies', 'outages', 'soak']
+both = ['http_load', 'large_responses', 'log_copies', 'memory_use', 'outages', 'soak']
 
 count_copies = []
 if not sanitized
