@@ -1,10 +1,14 @@
 #include "dataplane/stream/http/body.h"
 
+#include <string.h>
+
+#include "base/number.h"
 #include "dataplane/stream/http/path.h"
 #include "dataplane/stream/http/text_priv.h"
 
-#define SIZE_BITS  60u
-#define DIGITS_MAX 64u // of a size, with leading zeros and trailing blanks
+#define SIZE_BITS        60u
+#define DIGITS_MAX       64u // of a size, with leading zeros and trailing blanks
+#define PLAIN_DIGITS_MAX 4u
 
 // What comes next.
 enum state {
@@ -108,9 +112,29 @@ static enum http_fault take_byte(struct http_chunks *chunks, uint8_t byte)
     }
 }
 
+// The fast path from one chunk's content to the next: CRLF, a short size and CRLF. It takes all of
+// that or nothing, so take_byte() judges every other form.
+static void take_plain_framing(struct http_chunks *chunks, struct span *received)
+{
+    const uint8_t *data = received->data;
+    if (received->size < PLAIN_DIGITS_MAX + 4 || memcmp(data, "\r\n", 2) != 0)
+        return;
+    uint32_t size = 0, at = 2;
+    for (int digit; at < 2 + PLAIN_DIGITS_MAX && (digit = hex_value(data[at])) >= 0; at++)
+        size = size << 4 | (uint32_t)digit;
+    if (at == 2 || memcmp(data + at, "\r\n", 2) != 0)
+        return;
+    chunks->left = size;
+    chunks->extensions -= MIN(size, chunks->extensions);
+    chunks->state = CONTENT;
+    *received = text_from(*received, at + 2);
+}
+
 enum http_chunks_verdict http_chunks_next(struct http_chunks *chunks, struct span *received,
                                           struct span *run)
 {
+    if (chunks->state == CONTENT_CR)
+        take_plain_framing(chunks, received);
     while (chunks->state != CONTENT) {
         if (received->size == 0)
             return HTTP_CHUNKS_MORE;

@@ -49,6 +49,45 @@ static void content_pays_for_extensions(void **state)
     }
 }
 
+struct outcome {
+    struct http_chunks chunks;
+    enum http_chunks_verdict verdict;
+    size_t taken, content;
+};
+
+static struct outcome read_in_steps(struct span bytes, size_t step, bool lenient)
+{
+    struct outcome outcome = {.verdict = HTTP_CHUNKS_MORE};
+    http_chunks_init(&outcome.chunks, 16);
+    outcome.chunks.lenient = lenient;
+    while (outcome.verdict == HTTP_CHUNKS_MORE && outcome.taken < bytes.size) {
+        struct span run, received = span_of(bytes.data + outcome.taken, step);
+        while ((outcome.verdict = http_chunks_next(&outcome.chunks, &received, &run)) ==
+               HTTP_CHUNKS_RUN)
+            outcome.content += run.size;
+        outcome.taken += step - received.size;
+    }
+    return outcome;
+}
+
+// Single bytes never take the fast path. All texts of seven of these bytes follow a chunk.
+static void framing_means_the_same_whole_and_in_single_bytes(void **state)
+{
+    static const char alphabet[] = "\r\n0a; ";
+    char text[] = "1;extension\r\nx.......\r\n0123456789\r\n0\r\n";
+    char *const varied = strchr(text, '.');
+    const struct span bytes = span_of(text, strlen(text));
+    for (uint32_t number = 0; number < 2 * 279936; number++) {
+        for (uint32_t i = 0, rest = number / 2; i < 7; i++, rest /= 6)
+            varied[i] = alphabet[rest % 6];
+        const struct outcome whole = read_in_steps(bytes, bytes.size, number % 2);
+        const struct outcome single = read_in_steps(bytes, 1, number % 2);
+        assert_true(whole.verdict == single.verdict && whole.chunks.fault == single.chunks.fault &&
+                    whole.taken == single.taken && whole.content == single.content &&
+                    whole.chunks.extensions == single.chunks.extensions);
+    }
+}
+
 static void a_head_says_the_size_in_the_fewest_digits(void **state)
 {
     for (int bits = 0; bits < 64; bits++) {
@@ -70,6 +109,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(runs_stay_where_they_were_received),
         cmocka_unit_test(content_pays_for_extensions),
+        cmocka_unit_test(framing_means_the_same_whole_and_in_single_bytes),
         cmocka_unit_test(a_head_says_the_size_in_the_fewest_digits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
