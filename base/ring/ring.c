@@ -442,7 +442,7 @@ void ring_open(struct ring *ring, int directory_fd, const char *path, struct ope
     struct io_uring_sqe *entry = next_entry(ring, operation);
     io_uring_prep_openat2(entry, directory_fd, path, how);
     // The kernel opens a cached name at once, but NFS and FUSE then still wait for their server.
-    if (!(how->flags & O_PATH))
+    if (!(how->flags & O_PATH) && !(how->resolve & RESOLVE_CACHED))
         entry->flags |= IOSQE_ASYNC;
     file_call_track(&ring->file_calls, entry, operation);
 }

@@ -141,7 +141,8 @@ void ring_close_in_background(struct ring *ring, int fd);
 void ring_allow_threads(struct ring *ring, uint32_t count);
 
 // Opens a file as openat2() does; `result` is the descriptor. `path` and `how` must stay until
-// then. A kernel thread waits for the file system.
+// then. A kernel thread waits for the file system. With RESOLVE_CACHED, the caller vouches that the
+// file system never waits, and no thread is used.
 void ring_open(struct ring *ring, int directory_fd, const char *path, struct open_how *how,
                struct ring_operation *operation);
 

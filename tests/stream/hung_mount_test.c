@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/ring/ring.h"
+#include "dataplane/stream/files/probe.h"
 #include "dataplane/stream/observe/refusal.h"
 #include "tests/stream/content.h"
 #include "tests/test.h"
@@ -15,7 +16,7 @@
 #define DIRECTORY_OPERATIONS 32U
 #define ROOT_OPERATIONS      128U
 
-static atomic_uint hung_opens;
+static atomic_uint hung_opens, cached_opens, thread_opens;
 
 // The linker's --wrap prescribes these names.
 // NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
@@ -32,6 +33,10 @@ void __wrap_ring_open(struct ring *ring, int directory_fd, const char *path, str
         path = "fifo";
         hung_opens++;
     }
+    if (how->resolve & RESOLVE_CACHED && strcmp(path, "evicted") == 0)
+        path = "never-looked-up";
+    if (!(how->flags & O_PATH))
+        *(how->resolve & RESOLVE_CACHED ? &cached_opens : &thread_opens) += 1;
     __real_ring_open(ring, directory_fd, path, how, operation);
 }
 // NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
@@ -47,7 +52,7 @@ static uint32_t client_count;
 
 static int set_up(void **unused)
 {
-    hung_opens = client_count = 0;
+    hung_opens = cached_opens = thread_opens = client_count = 0;
     rig_open_as(&rig, HEAD);
     assert_int_equal(chdir(rig.folder), 0);
     assert_int_equal(mkdir("www", 0755), 0);
@@ -117,6 +122,26 @@ static void a_crowded_queue_that_does_not_move_is_refused(void **unused)
     assert_true(content_count(STREAM_REFUSALS, REFUSAL_FILE_LATE) > 0);
 }
 
+static void only_a_local_disk_is_opened_without_a_thread(void **unused)
+{
+    struct statx status;
+    assert_int_equal(file_probe(&(struct file_name){rig.folder, "www/ok", false}, &status), 0);
+    const bool is_local = file_is_local(&status);
+    assert_int_equal(content_fetch("GET /ok", ""), 200);
+    assert_int_equal(cached_opens, is_local);
+    assert_int_equal(thread_opens, !is_local);
+
+    content_write("www/evicted", "ok"); // from the kernel's caches, between the probe and the open
+    assert_int_equal(content_fetch("GET /evicted", ""), 200);
+    assert_int_equal(thread_opens, 1 + !is_local);
+
+    const struct statx ext4 = {.stx_dev_major = 8, .stx_attributes_mask = STATX_ATTR_IMMUTABLE};
+    const struct statx fuse = {.stx_dev_major = 8, .stx_attributes_mask = STATX_ATTR_AUTOMOUNT};
+    const struct statx overlay = {.stx_attributes_mask = STATX_ATTR_IMMUTABLE};
+    assert_true(file_is_local(&ext4));
+    assert_false(file_is_local(&fuse) || file_is_local(&overlay));
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 
 int main(void)
@@ -125,6 +150,7 @@ int main(void)
         TEST(a_hung_directory_holds_up_no_other),
         TEST(a_hung_root_holds_up_no_other),
         TEST(a_crowded_queue_that_does_not_move_is_refused),
+        TEST(only_a_local_disk_is_opened_without_a_thread),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -14,6 +14,7 @@
 #define USES_MAX      4096U        // the counter has 16 bits, and each response adds several
 #define LIFETIME_NS   (60 * NANOSECONDS_PER_SECOND)
 #define SWEEP_NS      (10 * NANOSECONDS_PER_SECOND)
+#define IN_USE_NS     (2 * NANOSECONDS_PER_SECOND) // after a request, no other name takes the slot
 
 static void destroy(struct buffer_lent *lent)
 {
@@ -96,8 +97,8 @@ static bool needs_opening(const struct file_copy *copy, uint64_t now_ns)
            (major(copy->version.device) == 0 && now_ns >= copy->opened_ns + NANOSECONDS_PER_SECOND);
 }
 
-int file_copies_probe(struct file_copies *copies, const struct file_name *name, bool shares,
-                      uint16_t *mode, struct file_copy **copy)
+struct shared_probe file_copies_probe(struct file_copies *copies, const struct file_name *name,
+                                      bool shares, struct file_copy **copy)
 {
     uint64_t now_ns = transport_now_ns(copies->transport), hash = hash_of(copies, name);
     struct shared_probe *probe = &copies->probes[hash % FILE_PROBE_SLOTS];
@@ -107,13 +108,13 @@ int file_copies_probe(struct file_copies *copies, const struct file_name *name, 
     if (!shares || probe->hash != hash || probe->at_ns != now_ns) {
         struct statx status;
         int error = file_probe(name, &status);
-        *probe = (struct shared_probe){hash, now_ns, error, error ? 0 : status.stx_mode};
+        *probe = (struct shared_probe){hash, now_ns, error, error ? 0 : status.stx_mode,
+                                       !error && file_is_local(&status)};
         if (found)
             found->checked_ns = !error && has_version(found, &status) ? now_ns : 0;
     }
-    *mode = probe->mode;
     *copy = found && found->checked_ns == now_ns ? acquire(found) : NULL;
-    return probe->error;
+    return *probe;
 }
 
 static uint64_t worker_bytes(const struct file_copies *copies)
@@ -214,7 +215,11 @@ struct file_copy *file_copies_note(struct file_copies *copies, const struct file
         status->stx_ctime.tv_sec >= now_s - 1 || status->stx_mtime.tv_sec >= now_s)
         return NULL;
     struct file_copy **slot = &copies->slots[hash_of(copies, name) % FILE_COPY_SLOTS];
-    if (!has_name(*slot, name) || !has_version(*slot, status)) {
+    const bool is_named = has_name(*slot, name);
+    // A crawler's requests would otherwise replace the copies that are in use.
+    if (*slot && !is_named && transport_now_ns(copies->transport) < (*slot)->checked_ns + IN_USE_NS)
+        return NULL;
+    if (!is_named || !has_version(*slot, status)) {
         file_copy_release(slot);
         *slot = create(copies, name, status);
     }

@@ -38,11 +38,12 @@ struct file_copy {
     char texts[];              // of `name`
 };
 
-// The result of a probe, which the requests of one event-loop iteration share.
+// The result of file_probe(), which the requests of one event-loop iteration share.
 struct shared_probe {
     uint64_t hash, at_ns;
     int error;
     uint16_t mode;
+    bool is_local;
 };
 
 struct file_copies {
@@ -59,10 +60,10 @@ void file_copies_init(struct file_copies *copies, struct transport *transport);
 // Call it after the transport is gone. Also of a zeroed struct.
 void file_copies_fini(struct file_copies *copies);
 
-// Works like file_probe(). Sets `*copy` to a reference to the file's loaded copy, or to NULL.
-// With `shares`, a result from earlier in this iteration is good enough.
-int file_copies_probe(struct file_copies *copies, const struct file_name *name, bool shares,
-                      uint16_t *mode, struct file_copy **copy);
+// Probes the name, and sets `*copy` to a reference to the file's loaded copy, or to NULL. With
+// `shares`, a result from earlier in this iteration is good enough.
+struct shared_probe file_copies_probe(struct file_copies *copies, const struct file_name *name,
+                                      bool shares, struct file_copy **copy);
 
 // Notes that a regular file has been opened for a response. Returns a reference to its copy, or
 // NULL. Unless the copy `is_loaded`, a caller that needs the bytes calls file_copy_prepare().

@@ -76,12 +76,12 @@ static void opened(void *owner, int32_t result)
         transfer->done(exchange, path, result >= 0);
 }
 
-static void open_reader(struct exchange *exchange, const struct file_name *name, bool reads,
-                        lookup_done *done)
+static void open_reader(struct exchange *exchange, const struct file_name *name,
+                        enum file_access access, lookup_done *done)
 {
     struct transfer *transfer = transfer_of(exchange);
     transfer->done = done;
-    transfer->reader = file_reader_open(exchange->env->files, name, reads,
+    transfer->reader = file_reader_open(exchange->env->files, name, access,
                                         exchange->claim.cells[CLAIM_CLIENT], opened, exchange);
     if (transfer->reader)
         exchange->downstream->flow(exchange);
@@ -93,7 +93,7 @@ void lookup_open(struct exchange *exchange, const struct file_name *name, lookup
 {
     lookup_release(exchange);
     transfer_of(exchange)->keeps_reader = true;
-    open_reader(exchange, name, false, done);
+    open_reader(exchange, name, FILE_STATUS, done);
 }
 
 void lookup_start(struct exchange *exchange, const struct file_name *name, bool reads,
@@ -105,11 +105,15 @@ void lookup_start(struct exchange *exchange, const struct file_name *name, bool 
     if (exchange->env->observer)
         exchange->env->observer->looks_up(exchange, name->root, name->path);
     bool shares = !exchange->stream.backend; // a server may have just written the file
-    int error = file_copies_probe(&readers->copies, name, shares, &transfer->mode, &transfer->copy);
+    const struct shared_probe probe =
+        file_copies_probe(&readers->copies, name, shares, &transfer->copy);
+    const int error = probe.error;
+    transfer->mode = probe.mode;
     if (error == ENOENT || (!error && (transfer->copy || !reads || !S_ISREG(transfer->mode)))) {
         done(exchange, name->path, !error);
         return;
     }
     transfer->keeps_reader = reads;
-    open_reader(exchange, name, reads, done);
+    const enum file_access reading = probe.is_local ? FILE_READ_LOCAL : FILE_READ;
+    open_reader(exchange, name, reads ? reading : FILE_STATUS, done);
 }

@@ -42,6 +42,13 @@ bool file_cached_status(int fd, struct statx *status)
     return statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_BASIC_STATS, status) == 0;
 }
 
+// FUSE can have a block device too, but it reports no attributes of inodes. ext4, XFS and F2FS have
+// both. Any other file system only costs a thread's time.
+bool file_is_local(const struct statx *status)
+{
+    return status->stx_dev_major != 0 && (status->stx_attributes_mask & STATX_ATTR_IMMUTABLE);
+}
+
 int file_probe(const struct file_name *name, struct statx *status)
 {
     int fd = open_name(name);

@@ -94,9 +94,11 @@ static void file_opened(struct ring_operation *operation, int32_t result, uint32
 // With O_NONBLOCK, opening a FIFO does not wait for a writer.
 static void open_file(struct file_reader *reader)
 {
+    const bool reads = reader->access != FILE_STATUS;
     reader->how = (struct open_how){
-        .flags = O_CLOEXEC | (reader->reads ? O_RDONLY | O_NONBLOCK | O_NOCTTY : O_PATH),
-        .resolve = RESOLVE_NO_MAGICLINKS | (reader->leaves_root ? 0 : RESOLVE_BENEATH)};
+        .flags = O_CLOEXEC | (reads ? O_RDONLY | O_NONBLOCK | O_NOCTTY : O_PATH),
+        .resolve = RESOLVE_NO_MAGICLINKS | (reader->leaves_root ? 0 : RESOLVE_BENEATH) |
+                   (reader->access == FILE_READ_LOCAL ? RESOLVE_CACHED : 0)};
     reader->operation.done = file_opened;
     ring_open(ring_of(reader), reader->root_fd, reader->path, &reader->how, &reader->operation);
 }
@@ -104,8 +106,11 @@ static void open_file(struct file_reader *reader)
 static void file_opened(struct ring_operation *operation, int32_t result, uint32_t flags)
 {
     struct file_reader *reader = (struct file_reader *)operation;
-    // openat2(2): a rename anywhere in the system can interrupt the check of ".." in a link.
+    // openat2(2): the name may have left the caches, and a rename anywhere in the system can
+    // interrupt the check of ".." in a link.
     if (result == -EAGAIN && reader->done && reader->races++ < RACES_MAX) {
+        if (reader->access == FILE_READ_LOCAL)
+            reader->access = FILE_READ;
         open_file(reader);
         return;
     }
@@ -116,7 +121,7 @@ static void file_opened(struct ring_operation *operation, int32_t result, uint32
     }
     close_fd(reader, &reader->root_fd);
     // On some file systems, io_uring fails a read with EAGAIN if O_NONBLOCK stays set.
-    if (reader->reads)
+    if (reader->access != FILE_STATUS)
         fcntl(reader->fd, F_SETFL, 0);
     // A thread has to ask only if the file system may be remote.
     operation->done = complete;
@@ -167,7 +172,7 @@ static void start_reading(struct file_reader *reader)
 
 // The root is opened for each request, so it can be created, replaced or relinked at any time.
 struct file_reader *file_reader_open(struct file_readers *readers, const struct file_name *name,
-                                     bool reads, uint16_t cell,
+                                     enum file_access access, uint16_t cell,
                                      void (*done)(void *owner, int32_t result), void *owner)
 {
     const char *root = name->root, *path = name->path;
@@ -182,7 +187,7 @@ struct file_reader *file_reader_open(struct file_readers *readers, const struct 
     reader->readers = readers;
     reader->done = done;
     reader->owner = owner;
-    reader->reads = reads;
+    reader->access = access;
     reader->leaves_root = name->leaves_root;
     reader->root_fd = reader->fd = -1;
     reader->pipe = FILE_PIPE_NONE;

@@ -15,6 +15,12 @@
 #define FILE_READ_MAX 65536U // bytes of file_reader_read()
 #define FILE_STALLED  ETIME  // the file system has not responded to earlier operations
 
+enum file_access : uint8_t {
+    FILE_STATUS, // needs no permission to read
+    FILE_READ,
+    FILE_READ_LOCAL, // a probe has just found it to be local, so opening it needs no thread
+};
+
 struct file_reader {
     struct ring_operation operation; // first
     struct file_readers *readers;
@@ -26,7 +32,8 @@ struct file_reader {
     struct file_pipe pipe; // open from the start of a splice until its owner has sent the bytes
     int counted;           // descriptors in the transport's account, without the pipe's
     uint8_t races;         // lookups that a concurrent rename has interrupted
-    bool reads, leaves_root;
+    enum file_access access;
+    bool leaves_root;
     bool busy;                                 // an operation waits or is in flight
     void (*start)(struct file_reader *reader); // submits that operation
     struct descriptor_waiter waiter;
@@ -40,10 +47,10 @@ struct file_reader {
     char path[FILE_PATH_SIZE];
 };
 
-// Starts to open a file of any type. Without `reads` it only gets the status, which needs no
-// permission to read. `cell` is the client's, as in holdings.h. Returns NULL if no reader is free.
+// Starts to open a file of any type. `cell` is the client's, as in holdings.h. Returns NULL if no
+// reader is free.
 struct file_reader *file_reader_open(struct file_readers *readers, const struct file_name *name,
-                                     bool reads, uint16_t cell,
+                                     enum file_access access, uint16_t cell,
                                      void (*done)(void *owner, int32_t result), void *owner);
 
 // Starts to read up to `size` bytes of a regular file into `buffer`. The owner then takes
