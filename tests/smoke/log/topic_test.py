@@ -162,6 +162,14 @@ class Topics(StreamTest):
         self.assertEqual(REFUSED, self.produce("twice", "x\n", check=False).returncode)
         self.assertEqual(REFUSED, self.produce("once", "x" * 2000000, check=False).returncode)
 
+    def test_a_line_is_a_record_wherever_a_read_ends(self):
+        self.topic("create", "lines")
+        text = "\n".join(["a" * 65535, "", "b" * 65535, "c\0d", "e" * 900000, "no\0end"])
+        self.assertEqual("6 records acknowledged\n", self.produce("lines", text).stdout)
+        self.assertTrue(text + "\n" == self.topic("consume", "lines").stdout)
+        done = self.produce("lines", "kept\n" + "x" * 1000001 + "\nnot sent\n", check=False)
+        self.assertEqual((REFUSED, "1 record acknowledged\n"), (done.returncode, done.stdout))
+
     def test_who_has_no_log_says_so(self):
         plane = self.new_plane(configuration())
         plane.socket += ".none"

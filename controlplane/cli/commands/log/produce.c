@@ -4,15 +4,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/memory.h"
-#include "base/os/file.h"
 #include "controlplane/cli/client/kafka.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"
 #include "controlplane/cli/commands/log/topic.h"
 
 #define LINE_BYTES_MAX 1000000 // librdkafka's `message.max.bytes`
+#define READ_BYTES     65536
 
 static const struct option_rule option_key_separator = {
     "--key-separator", "TEXT", OPTION_TEXT, .help = "split each line into key and value at TEXT"};
@@ -21,6 +22,7 @@ struct production {
     const char *topic;
     const char *separator; // of key and value; NULL: there are no keys
     struct kafka *kafka;
+    rd_kafka_topic_t *handle;
     uint64_t acknowledged;
     rd_kafka_resp_err_t error; // the first one's
 };
@@ -40,11 +42,15 @@ static void delivered(rd_kafka_t *client, const rd_kafka_message_t *message, voi
         production->acknowledged++;
 }
 
+static bool can_continue(const struct production *production)
+{
+    return !production->error && !kafka_is_lost(production->kafka);
+}
+
 // Gives a record to librdkafka, and waits while that has as many as it takes. False: no use to go
 // on.
 static bool give(struct production *production, const char *line, size_t size)
 {
-    rd_kafka_t *client = kafka_client(production->kafka);
     const char *value = line, *key = NULL;
     size_t key_size = 0;
     if (production->separator) {
@@ -55,48 +61,63 @@ static bool give(struct production *production, const char *line, size_t size)
         value = found ? found + length : line;
     }
     size_t value_size = size - (size_t)(value - line);
-    for (;;) {
-        rd_kafka_resp_err_t error = rd_kafka_producev(
-            client, RD_KAFKA_V_TOPIC(production->topic), RD_KAFKA_V_KEY(key, key_size),
-            RD_KAFKA_V_VALUE((void *)(uintptr_t)value, value_size),
-            RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY), RD_KAFKA_V_END);
-        bool full = error == RD_KAFKA_RESP_ERR__QUEUE_FULL;
-        rd_kafka_poll(client, full ? KAFKA_LOOK_MS : 0);
-        if (error && !full)
-            fail(production, error);
-        if (production->error || kafka_is_lost(production->kafka))
+    while (rd_kafka_produce(production->handle, RD_KAFKA_PARTITION_UA, RD_KAFKA_MSG_F_COPY,
+                            (void *)(uintptr_t)value, value_size, key, key_size, NULL) != 0) {
+        if (rd_kafka_last_error() == RD_KAFKA_RESP_ERR__QUEUE_FULL)
+            rd_kafka_poll(kafka_client(production->kafka), KAFKA_LOOK_MS);
+        else
+            fail(production, rd_kafka_last_error());
+        if (!can_continue(production))
             return false;
-        if (!error)
-            return true;
     }
+    return true;
+}
+
+// Gives the complete lines at the start of `text`, and removes them from it. The first `searched`
+// bytes have no line end. False: no use to go on.
+static bool give_complete_lines(struct production *production, char *text, size_t *size,
+                                size_t searched)
+{
+    char *line = text, *const end = text + *size;
+    for (char *stop, *from = text + searched; (stop = memchr(from, '\n', (size_t)(end - from)));
+         from = line = stop + 1)
+        if (!give(production, line, (size_t)(stop - line)))
+            return false;
+    *size = (size_t)(end - line);
+    memmove(text, line, *size);
+    rd_kafka_poll(kafka_client(production->kafka), 0);
+    if (*size > LINE_BYTES_MAX)
+        fail(production, RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE);
+    return can_continue(production);
 }
 
 // CLI_LOCAL: the input cannot be read.
 static enum cli_exit give_lines(struct production *production)
 {
-    const size_t room = LINE_BYTES_MAX + sizeof("\n");
-    char *line = memory_need(room);
-    ssize_t size = 0;
-    bool goes_on = true;
-    errno = 0;
-    while (goes_on && (size = file_read_line(stdin, line, room)) > 0) {
-        if (line[size - 1] == '\n')
-            size--;
-        goes_on = give(production, line, (size_t)size);
+    char *text = memory_need(LINE_BYTES_MAX + READ_BYTES);
+    size_t size = 0;
+    ssize_t got;
+    while ((got = TEMP_FAILURE_RETRY(read(STDIN_FILENO, text + size, READ_BYTES))) > 0) {
+        size += (size_t)got;
+        if (!give_complete_lines(production, text, &size, size - (size_t)got))
+            break;
     }
-    if (size < 0 && !ferror(stdin))
-        fail(production, RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE);
-    free(line);
-    if (!ferror(stdin))
-        return CLI_OK;
-    fprintf(stderr, "weirctl: cannot read standard input: %s\n", strerror(errno));
-    return CLI_LOCAL;
+    const int error = got < 0 ? errno : 0;
+    if (got == 0 && size > 0)
+        give(production, text, size);
+    free(text);
+    return error ? CLI_FAIL(CLI_LOCAL, "cannot read standard input: %s\n", strerror(error))
+                 : CLI_OK;
 }
 
 static enum cli_exit produce(struct production *production)
 {
     rd_kafka_t *client = kafka_client(production->kafka);
+    production->handle = rd_kafka_topic_new(client, production->topic, NULL);
+    if (!production->handle)
+        return kafka_refused(production->topic, rd_kafka_last_error());
     enum cli_exit result = give_lines(production);
+    rd_kafka_topic_destroy(production->handle);
     while (rd_kafka_outq_len(client) > 0 && !kafka_is_lost(production->kafka))
         rd_kafka_poll(client, KAFKA_LOOK_MS);
     if (rd_kafka_outq_len(client) > 0)
