@@ -282,7 +282,10 @@ bool body_queue_push(struct body_queue *queue, struct piece data)
 {
     bool was_empty = !queue->tail.buffer;
     bool kept = body_piece_move(buffers_of(queue), &queue->tail, &data);
-    if (was_empty && queue->tail.buffer)
+    // A request's block may grow to this buffer's size anyway, and its next bytes then fit there.
+    const bool stays = queue->storage == BODY_QUEUE_REQUEST_FILE &&
+                       memory_is_ample(buffers_usage(buffers_of(queue)));
+    if (was_empty && queue->tail.buffer && !stays)
         piece_keep(buffers_of(queue), &queue->tail);
     return kept;
 }
