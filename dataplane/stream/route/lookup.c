@@ -71,7 +71,11 @@ static int next_decoded(struct span text, size_t *at, bool caseless)
 
 static int compare_decoded(const struct key *a, const struct key *b, bool caseless)
 {
-    size_t i = 0, j = 0;
+    const size_t shorter = MIN(a->text.size, b->text.size);
+    size_t i = 0;
+    while (i < shorter && a->text.data[i] == b->text.data[i] && a->text.data[i] != '%')
+        i++; // paths of one map mostly begin alike
+    size_t j = i;
     int order = 0;
     while (order == 0 && i < a->text.size && j < b->text.size)
         order = next_decoded(a->text, &i, caseless) - next_decoded(b->text, &j, caseless);
