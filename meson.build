@@ -51,7 +51,6 @@ rdkafka_dep = dependency('rdkafka', version: '>=2.0', include_type: 'system')
 curl_dep = dependency('libcurl', version: '>=7.87', include_type: 'system')
 openssl_dep = dependency('openssl', version: '>=3.0', include_type: 'system')
 crypt_dep = dependency('libcrypt', version: '>=4.4', include_type: 'system')
-md_dep = dependency('libmd', include_type: 'system')
 pcre2_dep = dependency('libpcre2-8', include_type: 'system')
 thread_dep = dependency('threads')
 

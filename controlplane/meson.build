@@ -5,6 +5,7 @@ pq_dep = dependency('libpq', version: '>=15', include_type: 'system')
 # libmicrohttpd does TLS by it: docs/design/control-plane.md#libraries
 gnutls_dep = dependency('gnutls', version: '>=3.7', include_type: 'system')
 # Its shell: docs/design/control-plane.md#libraries
+md_dep = dependency('libmd', include_type: 'system')
 edit_dep = dependency('libedit', version: '>=3.1', include_type: 'system')
 microhttpd_dep = dependency('libmicrohttpd', version: '>=0.9.75', include_type: 'system')
 

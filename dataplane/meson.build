@@ -16,9 +16,8 @@ hyperscan_dep = dependency('libhs', include_type: 'system')
 dpdk_package = dependency('libdpdk', version: '>=22.11', include_type: 'system')
 # A driver with an interface of its own, which DPDK's package file does not name.
 dpdk_bond_dep = cc.find_library('rte_net_bond')
-# DPDK links libbsd, whose deprecated MD5 wrappers would hide the functions of libmd.
 dpdk_dep = declare_dependency(dependencies: [
-  declare_dependency(compile_args: ['-march=' + get_option('cpu')]), md_dep, dpdk_package])
+  declare_dependency(compile_args: ['-march=' + get_option('cpu')]), dpdk_package])
 dpdk_pch = meson.current_source_dir() / 'packet/port/dpdk_pch.h'
 math_dep = cc.find_library('m', required: false)
 

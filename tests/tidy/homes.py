@@ -42,7 +42,7 @@ LIBRARIES = (
     ("Hyperscan", r"hs(?:/|\.h|_)", None, ("dataplane/regex",)),
     ("hiredis", r"hiredis", r"\bredis[A-Z]\w+", ("dataplane/stream/filter/rate_limit/limiter",)),
     ("libpq", r"libpq", r"\bPQ[a-z]\w+", ("controlplane/health",)),
-    ("libmd", r"(?:md5|sha1)\.h", None, ("controlplane/health", WAF + "/decode")),
+    ("libmd", r"md5\.h", None, ("controlplane/health",)),
     ("Expat", r"expat", None, (WAF + "/decode",)),
     ("libidn2", r"idn2", r"\bidn2_\w+", ("dataplane/stream/route",)),
     ("nghttp2", r"nghttp2/", r"\bnghttp2_\w+",

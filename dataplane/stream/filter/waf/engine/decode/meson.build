@@ -1,4 +1,4 @@
-waf_decode_deps = [base_dep, expat_dep, md_dep]
+waf_decode_deps = [base_dep, expat_dep]
 waf_decode_lib = static_library('waf_decode',
   'body.c', 'charset.c', 'json.c', 'multipart.c', 'normalize.c', 'pairs.c', 'recode.c',
   'transform.c', 'unescape.c', 'xml.c',

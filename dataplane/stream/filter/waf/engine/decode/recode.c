@@ -1,6 +1,4 @@
-// Transformations that convert a value to or from another encoding, and digests.
-#include <md5.h>
-#include <sha1.h>
+// Transformations that convert a value to or from another encoding.
 #include <stdio.h>
 
 #include "base/bytes/base64.h"
@@ -133,22 +131,4 @@ size_t waf_utf8_to_unicode(struct span in, uint8_t *out)
 size_t waf_length(struct span in, uint8_t *out)
 {
     return (size_t)snprintf((char *)out, waf_transform_capacity(WAF_T_LENGTH, 0), "%zu", in.size);
-}
-
-size_t waf_md5(struct span in, uint8_t *out)
-{
-    MD5_CTX context;
-    MD5Init(&context);
-    MD5Update(&context, in.data, in.size);
-    MD5Final(out, &context);
-    return MD5_DIGEST_LENGTH;
-}
-
-size_t waf_sha1(struct span in, uint8_t *out)
-{
-    SHA1_CTX context;
-    SHA1Init(&context);
-    SHA1Update(&context, in.data, in.size);
-    SHA1Final(out, &context);
-    return SHA1_DIGEST_LENGTH;
 }

@@ -1,6 +1,7 @@
 // The table of transformations, the byte classes that trigger them, and the validators.
 #include "base/bytes/utf8.h"
 #include "base/check.h"
+#include "base/hash/weak_digest.h"
 #include "dataplane/stream/filter/waf/engine/decode/transform_priv.h"
 
 enum byte_class {
@@ -63,7 +64,7 @@ static const struct {
     [WAF_T_JS_DECODE] = {"jsDecode", waf_js_decode, .triggers = BACKSLASH},
     [WAF_T_LENGTH] = {"length", waf_length, .triggers = ANY, .extra = 21},
     [WAF_T_LOWERCASE] = {"lowercase", waf_lowercase, .triggers = UPPER},
-    [WAF_T_MD5] = {"md5", waf_md5, .triggers = ANY, .extra = 16},
+    [WAF_T_MD5] = {"md5", weak_digest_md5, .triggers = ANY, .extra = 16},
     [WAF_T_NORMALIZE_PATH] = {"normalizePath", waf_normalize_path, .triggers = SLASH,
                               .alias = "normalisePath"},
     [WAF_T_NORMALIZE_PATH_WIN] = {"normalizePathWin", waf_normalize_path_win,
@@ -77,7 +78,7 @@ static const struct {
                                  .triggers = SPACE | HIGH},
     [WAF_T_REPLACE_COMMENTS] = {"replaceComments", waf_replace_comments, .triggers = STAR},
     [WAF_T_REPLACE_NULLS] = {"replaceNulls", waf_replace_nulls, .triggers = NUL},
-    [WAF_T_SHA1] = {"sha1", waf_sha1, .triggers = ANY, .extra = 20},
+    [WAF_T_SHA1] = {"sha1", weak_digest_sha1, .triggers = ANY, .extra = 20},
     [WAF_T_SQL_HEX_DECODE] = {"sqlHexDecode", waf_sql_hex_decode, .triggers = ANY},
     [WAF_T_TRIM] = {"trim", waf_trim, .triggers = SPACE},
     [WAF_T_TRIM_LEFT] = {"trimLeft", waf_trim_left, .triggers = SPACE},

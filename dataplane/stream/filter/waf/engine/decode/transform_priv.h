@@ -19,5 +19,4 @@ waf_transform_function waf_lowercase, waf_uppercase, waf_trim, waf_trim_left, wa
 
 // recode.c
 waf_transform_function waf_base64_decode, waf_base64_decode_ext, waf_base64_encode, waf_hex_decode,
-    waf_sql_hex_decode, waf_hex_encode, waf_url_encode, waf_utf8_to_unicode, waf_length, waf_md5,
-    waf_sha1;
+    waf_sql_hex_decode, waf_hex_encode, waf_url_encode, waf_utf8_to_unicode, waf_length;
