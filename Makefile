@@ -17,6 +17,7 @@ MEMORY =
 STEPS =
 BASE =
 LIST =
+PACKAGES =
 
 .PHONY: help run test test-changed test-long test-programs soak lint docs bench headline exercise \
 	case deb deb-test image image-test hardware-test kafka-test release-check clean packages root
@@ -34,7 +35,7 @@ help:
 	@echo 'make exercise  list the tuning exercises; with NAME=... [VALUES=...], run one'
 	@echo 'make case   list the case studies; with NAME=..., run one; APP=mine.py grades your own'
 	@echo 'make deb    build Debian packages in build-deb; `make deb-test` tests them in a bare root'
-	@echo 'make image  build a container image from the package (as root); `make image-test` tests it'
+	@echo 'make image  build a container image on Debian 13 (as root); `make image-test` tests it'
 	@echo 'make hardware-test  run the packages on emulated NICs and disks, in QEMU (as root)'
 	@echo 'make kafka-test  test the log with Apache Kafka and its clients (as root; Go, Java, Maven)'
 	@echo '.ci/run     the gate for every change: sanitizers, make test and the linters (as root)'
@@ -137,9 +138,13 @@ deb-test: root deb
 	@tools/install-packages deb-test
 	@tests/packaging/run build-deb
 
-image: deb
-	@tools/install-packages image
-	@tools/build-image build-deb
+# tools/on-debian13 leaves the image here, unless this machine runs Debian 13.
+NESTED_IMAGE = build-debian13/builds/build-deb/weir-image.tar
+
+image: root
+	@tools/on-debian13 sh -c 'make deb && tools/install-packages image && \
+		tools/build-image build-deb $(PACKAGES)'
+	@test ! -e $(NESTED_IMAGE) || mv $(NESTED_IMAGE) build-deb
 
 image-test: root image
 	@tools/install-packages image-test
@@ -168,5 +173,5 @@ packages:
 
 root:
 	@test "$$(id -u)" -eq 0 || { \
-		echo 'The tests create network namespaces and packet devices: run them as root.' >&2; \
+		echo 'This target creates namespaces and devices: run it as root.' >&2; \
 		exit 2; }
