@@ -12,7 +12,7 @@ from sections import (CONTROL, FEATURE_UNITS, FEATURES, SECTIONS, SIZING_CORES, 
 Rounds = dict[str, list[float]]  # "NAME FIGURE": one value per round
 NOT_MEASURED = "not measured"
 # The facts of a setup that the page lists once. The machine and the peers follow each section.
-LISTED_FACTS = ("Kernel", "Compiler", "Weir", "Date", "Rounds", "File system")
+LISTED_FACTS = ("Kernel", "System", "Compiler", "Weir", "Date", "Rounds", "File system")
 
 
 class Result(TypedDict):

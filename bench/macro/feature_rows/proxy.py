@@ -85,7 +85,8 @@ ROWS = [
     *proxied("Server-sent event",
              {label: Load(f"/events/{size}", text(size) * EVENTS, operations=EVENTS)
               for label, size in sizes(100, 16 * KIB).items()},
-             weir(), nginx("proxy_buffering off;"), haproxy(), origin=origins.application),
+             weir(), nginx("proxy_buffering off;"), haproxy("option http-no-delay"),
+             origin=origins.application),
     *proxied("WebSocket echo", gets(64, MIB, path="/socket/{}", client=clients.websocket),
              weir(), haproxy(), nginx("proxy_set_header Upgrade $http_upgrade; "
                                       "proxy_set_header Connection upgrade;"),
