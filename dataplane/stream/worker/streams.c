@@ -179,8 +179,9 @@ static void adopt(struct streams *streams, struct streams_plan *plan)
     if (plan->log_file)
         access_log_direct(streams->log, plan->log_file); // before there are records for it
     add_generation(streams, plan->holders);
+    const uint64_t connection_bytes = connection_memory(streams, plan->config);
     for (uint32_t w = 0; w < streams->worker_count; w++)
-        streams->workers[w].connection_bytes = connection_memory(streams, plan->config);
+        streams->workers[w].connection_bytes = connection_bytes;
     streams_hand_out(streams, plan->changes);
     listen_sockets_free(streams->sockets);
     streams->sockets = plan->sockets;
