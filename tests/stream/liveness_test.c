@@ -634,6 +634,27 @@ static void a_slow_client_gets_the_response_of_a_server_that_cuts_its_upload(voi
         assert_true((size = recv(client, bytes, sizeof(bytes), 0)) > 0);
 }
 
+static void a_slow_client_gets_all_of_a_response_that_its_server_breaks_off(void **unused)
+{
+    static char chunk[4200], bytes[4096];
+    snprintf(chunk, sizeof(chunk), "1000\r\n%4096s\r\n", "");
+    configure("", "");
+    const int client = connect_slow_client();
+    rig_say(client, "OST / HTTP/1.1\r\nHost: h\r\nContent-Length: 0\r\n\r\n");
+    const int server = content_accept();
+    rig_say(server, "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n");
+    send_until_unread(server, chunk);
+    rig_say(server, "1\r\n!\r\n");
+    shutdown(server, SHUT_WR);
+    char last[4] = "";
+    for (ssize_t size; (size = recv(client, bytes, sizeof(bytes), 0)) != 0;) {
+        assert_true(size > 0);
+        for (ssize_t i = 0; i < size; i++)
+            memcpy(last, (char[]){last[1], last[2], bytes[i]}, 3);
+    }
+    assert_string_equal(last, "!\r\n"); // and no last chunk
+}
+
 // Relays messages that are long enough for the worker to splice the next one.
 static void relay_long_messages(int from, int to)
 {
@@ -759,6 +780,7 @@ int main(int argc, char **argv)
         TEST(a_relay_delivers_what_came_before_a_reset),
         TEST(a_unix_servers_close_is_no_failure_of_a_relay),
         TEST(a_slow_client_gets_the_response_of_a_server_that_cuts_its_upload),
+        TEST(a_slow_client_gets_all_of_a_response_that_its_server_breaks_off),
         TEST(a_spliced_relay_passes_on_an_end_and_a_reset),
         TEST(a_reset_that_a_splice_meets_is_no_end),
         TEST(a_relay_ends_when_both_blocked_sides_are_dead),

@@ -68,3 +68,14 @@ enum http1_verdict http1_decode(struct http1_decoder *decoder, struct buffers *b
 // there is no memory or the connection's queue is full.
 bool http1_send(struct connection *connection, struct scratch *scratch, struct piece head,
                 const struct body_slice *slice, bool chunked, uint32_t *sent_bytes);
+
+// A body keeps its framing, unless the client's version has a better one or lacks it.
+static inline enum http_body http1_framing_for(const struct http_message *request,
+                                               const struct http_message *response)
+{
+    if (response->body == HTTP_BODY_UNTIL_CLOSE && request->version == HTTP_1_1)
+        return HTTP_BODY_CHUNKED;
+    if (response->body == HTTP_BODY_CHUNKED && request->version == HTTP_1_0)
+        return HTTP_BODY_UNTIL_CLOSE;
+    return (enum http_body)response->body;
+}

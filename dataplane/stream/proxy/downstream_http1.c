@@ -220,17 +220,6 @@ static void send_interim(struct exchange *exchange, const struct http_message *r
         send_head(stream, &piece);
 }
 
-// A body keeps its framing, unless the client's version has a better one or lacks it.
-static enum http_body framing_for(const struct http_message *request,
-                                  const struct http_message *response)
-{
-    if (response->body == HTTP_BODY_UNTIL_CLOSE && request->version == HTTP_1_1)
-        return HTTP_BODY_CHUNKED;
-    if (response->body == HTTP_BODY_CHUNKED && request->version == HTTP_1_0)
-        return HTTP_BODY_UNTIL_CLOSE;
-    return (enum http_body)response->body;
-}
-
 static enum error send_headers(struct exchange *exchange, const struct http_message *response,
                                const struct header_edits *edits)
 {
@@ -238,7 +227,7 @@ static enum error send_headers(struct exchange *exchange, const struct http_mess
     struct client *client = stream->client;
     const struct http_message *request = &exchange->stream.request;
     struct http_message head = *response;
-    head.body = (uint8_t)framing_for(request, response);
+    head.body = (uint8_t)http1_framing_for(request, response);
     stream->chunked = head.body == HTTP_BODY_CHUNKED;
     client->closes |= client->listener->proxy->node_drained;
     // What follows an unfinished request, or a CONNECT that Weir refuses, is not a request.
@@ -341,9 +330,12 @@ static void take_requests(struct client *client);
 static void close_stream(struct exchange *exchange, bool complete)
 {
     struct client *client = stream_of(exchange)->client;
+    // A reset would destroy what a failed server did send. The framing shows the client the cut.
+    const bool resets = !complete && (stream_of(exchange)->unframed ||
+                                      refusal_party(exchange->stream.refusal) != PARTY_SERVER);
     free_stream(stream_of(exchange));
     if (!complete || client->closes) {
-        close_client(client, !complete);
+        close_client(client, resets);
         return;
     }
     client->rested_ms = client_now_ms(client);
