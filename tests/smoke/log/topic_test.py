@@ -3,6 +3,7 @@
 import json
 import os
 import signal
+import subprocess
 
 import harness
 from lab import run
@@ -169,6 +170,23 @@ class Topics(StreamTest):
         self.assertTrue(text + "\n" == self.topic("consume", "lines").stdout)
         done = self.produce("lines", "kept\n" + "x" * 1000001 + "\nnot sent\n", check=False)
         self.assertEqual((REFUSED, "1 record acknowledged\n"), (done.returncode, done.stdout))
+
+    def test_records_without_keys_reach_all_partitions(self):
+        self.topic("create", "tasks", "--partitions", "4")
+        self.produce("tasks", "task\n" * 1000)
+        partitions = self.broker.ask("topic", "show", "tasks")["partitions"]
+        self.assertLess(150, min(each["next_offset"] for each in partitions))
+
+    def test_an_idle_pipe_notices_the_end_of_the_log(self):
+        self.topic("create", "slow")
+        words = [self.broker.weirctl, "--socket", self.broker.socket, "topic", "produce", "slow"]
+        with subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+                              stderr=subprocess.DEVNULL) as producer:
+            print("one\ntwo\nunfinished", end="", file=producer.stdin, flush=True)
+            self.topic("consume", "slow", "--follow", "--count", "2")
+            self.broker.stop()
+            self.assertEqual(UNREACHABLE, producer.wait(30))
+            self.assertEqual("2 records acknowledged\n", producer.stdout.read())
 
     def test_who_has_no_log_says_so(self):
         plane = self.new_plane(configuration())

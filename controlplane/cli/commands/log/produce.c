@@ -1,6 +1,7 @@
 // `weirctl topic produce`: each line of the standard input becomes a record.
 #include <errno.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,6 +25,7 @@ struct production {
     struct kafka *kafka;
     rd_kafka_topic_t *handle;
     uint64_t acknowledged;
+    bool has_read_all;
     rd_kafka_resp_err_t error; // the first one's
 };
 
@@ -85,10 +87,22 @@ static bool give_complete_lines(struct production *production, char *text, size_
             return false;
     *size = (size_t)(end - line);
     memmove(text, line, *size);
-    rd_kafka_poll(kafka_client(production->kafka), 0);
     if (*size > LINE_BYTES_MAX)
         fail(production, RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE);
-    return can_continue(production);
+    return true;
+}
+
+// Takes acknowledgements while a pipe is idle. Returns as read() does, or 0 after a failure.
+static ssize_t read_input(struct production *production, char *text)
+{
+    struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
+    for (int wait_ms = 0; can_continue(production); wait_ms = KAFKA_LOOK_MS) {
+        const long ready = TEMP_FAILURE_RETRY(poll(&input, 1, wait_ms));
+        rd_kafka_poll(kafka_client(production->kafka), 0);
+        if (ready != 0 && can_continue(production))
+            return TEMP_FAILURE_RETRY(read(STDIN_FILENO, text, READ_BYTES));
+    }
+    return 0;
 }
 
 // CLI_LOCAL: the input cannot be read.
@@ -97,13 +111,14 @@ static enum cli_exit give_lines(struct production *production)
     char *text = memory_need(LINE_BYTES_MAX + READ_BYTES);
     size_t size = 0;
     ssize_t got;
-    while ((got = TEMP_FAILURE_RETRY(read(STDIN_FILENO, text + size, READ_BYTES))) > 0) {
+    while ((got = read_input(production, text + size)) > 0) {
         size += (size_t)got;
         if (!give_complete_lines(production, text, &size, size - (size_t)got))
             break;
     }
     const int error = got < 0 ? errno : 0;
-    if (got == 0 && size > 0)
+    production->has_read_all = got == 0 && can_continue(production);
+    if (production->has_read_all && size > 0)
         give(production, text, size);
     free(text);
     return error ? CLI_FAIL(CLI_LOCAL, "cannot read standard input: %s\n", strerror(error))
@@ -120,16 +135,20 @@ static enum cli_exit produce(struct production *production)
     rd_kafka_topic_destroy(production->handle);
     while (rd_kafka_outq_len(client) > 0 && !kafka_is_lost(production->kafka))
         rd_kafka_poll(client, KAFKA_LOOK_MS);
-    if (rd_kafka_outq_len(client) > 0)
+    rd_kafka_poll(client, 0);
+    if (rd_kafka_outq_len(client) > 0 ||
+        (kafka_is_lost(production->kafka) && !production->has_read_all))
         return kafka_lost();
     return production->error ? kafka_refused(production->topic, production->error) : result;
 }
 
 static enum cli_exit topic_produce(const struct invocation *invocation)
 {
-    // What is sent again after a cut connection is not there twice.
     static const struct kafka_setting settings[] = {
-        {"enable.idempotence", "true"}, {"message.timeout.ms", "30000"}, {NULL, NULL}};
+        {"enable.idempotence", "true"}, // what is sent again after a cut connection is stored once
+        {"message.timeout.ms", "30000"},
+        {"sticky.partitioning.linger.ms", "0"}, // or a burst of tasks would all reach one worker
+        {NULL, NULL}};
     const struct options *options = invocation->options;
     struct production production = {.topic = invocation->arguments[0],
                                     .separator = options_text(options, &option_key_separator)};
