@@ -22,7 +22,8 @@
 #include "tests/test.h"
 
 #define MOMENT_MS 50
-#define STEP_MS   100 // of skipped time, so that a periodic timer fires more than once
+#define STEP_MS   100  // of skipped time, so that a periodic timer fires more than once
+#define STEPS_MAX 2000 // each takes a millisecond
 
 // The thread sanitizer does not see io_uring open and close descriptors. If it saw a worker use
 // one, it would report a race with the test's use of the same number for another file. These
@@ -419,8 +420,9 @@ void rig_settle(const struct stream_rig *rig)
 void rig_outlast_ms(const struct stream_rig *rig, uint32_t time_ms)
 {
     rig_settle(rig);
+    const uint32_t longest_ms = MAX(STEP_MS, time_ms / STEPS_MAX);
     for (uint32_t step_ms; time_ms > 0; time_ms -= step_ms) {
-        step_ms = time_ms < STEP_MS ? time_ms : STEP_MS;
+        step_ms = MIN(time_ms, longest_ms);
         rig_clock_skip_ms(step_ms);
         rig_settle(rig);
     }
