@@ -68,10 +68,16 @@ static bool has_query_or_user(const char *text)
     return (mark && mark[1]) || (host && strchr(host, '@'));
 }
 
+static bool is_blank(const struct tree_node *node)
+{
+    return node->kind == TREE_TEXT && !node->text[strspn(node->text, " \n")];
+}
+
+// An empty block scalar has the position of the key after it, so it must leave no mark.
 static void mark(const struct finder *finder, const struct tree_node *node, enum use use)
 {
     uint32_t start = secrets_definition(node)->start;
-    if (start < finder->secrets->text.size)
+    if (start < finder->secrets->text.size && !is_blank(node))
         finder->secrets->uses[start] |= (uint8_t)use;
 }
 
@@ -179,7 +185,7 @@ static uint8_t uses_of(const struct secrets *secrets, const struct tree_node *va
 
 bool secrets_hides(const struct secrets *secrets, const struct tree_node *value)
 {
-    return value->kind == TREE_TEXT && !value->is_null && value->text[strspn(value->text, " \n")] &&
+    return value->kind == TREE_TEXT && !value->is_null && !is_blank(value) &&
            uses_of(secrets, value) != USE_PUBLIC;
 }
 
