@@ -37,7 +37,7 @@ static void begin(struct reading *reading, const struct subject *subject,
         http_parser_init_response(&reading->parser, subject->asked, limits);
     else
         http_parser_init(&reading->parser, subject->kind, limits);
-    reading->parser.limits.lenient_end = subject->lenient && limits == &received;
+    reading->parser.limits.lenient_end = subject->lenient;
     http_message_init(&reading->message, reading->fields, fields);
     reading->verdict = HTTP_MORE;
 }
@@ -92,6 +92,7 @@ static void check_written(const struct reading *first, const struct subject *sub
     begin(&again, subject, &sent, FIELDS + 2);
     go_on(&again, out, size);
     CHECK(again.verdict == HTTP_DONE && again.parser.size == size);
+    CHECK(!subject->lenient || !again.parser.invalid);
     const struct http_message *one = &first->message, *other = &again.message;
     CHECK(one->method == other->method && one->status == other->status);
     CHECK(one->body == other->body && one->expects_continue == other->expects_continue);
