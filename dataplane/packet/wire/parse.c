@@ -124,16 +124,20 @@ static bool fragment_is_possible(uint32_t offset, uint32_t size, uint32_t around
     return size > 0 && (!more || size % 8 == 0) && around + offset + size <= UINT16_MAX;
 }
 
+// RFC 1858 section 4: the header was judged without this fragment. NAT64 turns IPv6's into IPv4's.
+static bool overwrites_tcp_flags(const struct network *network, uint32_t offset)
+{
+    return network->protocol == IPPROTO_TCP && offset == 8;
+}
+
 static COLD enum drop_reason read_ipv4_fragment(const uint8_t *ip, uint32_t header_size,
                                                 struct network *network)
 {
     uint16_t field = load_be16(ip + IPV4_FRAGMENT);
     uint32_t offset = (field & IPV4_FRAGMENT_OFFSET) * 8u;
     uint32_t size = network->end - network->l4_offset;
-    if (!fragment_is_possible(offset, size, header_size, field & IPV4_MORE_FRAGMENTS))
-        return DROP_IPV4_MALFORMED;
-    // RFC 1858 section 4: it would overwrite the flags of a header that was judged without them.
-    if (network->protocol == IPPROTO_TCP && offset == 8)
+    if (!fragment_is_possible(offset, size, header_size, field & IPV4_MORE_FRAGMENTS) ||
+        overwrites_tcp_flags(network, offset))
         return DROP_IPV4_MALFORMED;
     network->fragment = true;
     network->first_fragment = offset == 0;
@@ -273,7 +277,8 @@ static COLD enum drop_reason read_ipv6_fragment(const uint8_t *fragment, struct 
         return DROP_NONE; // RFC 6946: the only fragment is handled as a whole packet
     // The payload length of the whole counts the extension headers before this one.
     uint32_t before = network->l4_offset - 8 - WIRE_ETHERNET_SIZE - WIRE_IPV6_SIZE;
-    if (!fragment_is_possible(offset, network->end - network->l4_offset, before, more))
+    if (!fragment_is_possible(offset, network->end - network->l4_offset, before, more) ||
+        overwrites_tcp_flags(network, offset))
         return DROP_IPV6_MALFORMED;
     network->fragment = true;
     network->first_fragment = offset == 0;
