@@ -1,4 +1,6 @@
 // Any bytes as a token, and as the header and the claims of a token with a correct signature.
+#include <string.h>
+
 #include "base/check.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/dataplane/stream/filter/auth/credentials/jwt_signer.h"
@@ -15,8 +17,11 @@ static void verify(struct span token)
     bool is_valid = jwt_verify(token, &policy, 1000, &login) == JWT_VALID;
     CHECK(is_valid == (login.identity != NULL));
     CHECK(!is_valid || (login.remaining_s > 0 && identity_user(login.identity).size > 0));
-    for (uint32_t i = 0; is_valid && i < login.identity->size; i++)
-        CHECK(login.identity->text[i] != '\r' && login.identity->text[i] != '\n');
+    for (size_t at = 0, texts = 0; is_valid && at < login.identity->size; texts++) {
+        at += texts % 2 * sizeof(uint16_t); // a number precedes each claim's name
+        CHECK(!strpbrk(login.identity->text + at, "\r\n"));
+        at += strlen(login.identity->text + at) + 1;
+    }
     identity_release(login.identity);
 }
 

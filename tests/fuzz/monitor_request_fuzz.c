@@ -25,8 +25,10 @@ static struct monitor *create_monitor(void)
         .serve = monitor_requests_serve,
         .context = &daemon,
     });
-    daemon.config = (struct config *)monitor_running(monitor);
-    CHECK(daemon.config);
+    static struct config at_fork; // a commit frees the monitor's own
+    CHECK(monitor_running(monitor));
+    at_fork.port_count = monitor_running(monitor)->port_count;
+    daemon.config = &at_fork;
     return monitor;
 }
 
