@@ -116,13 +116,13 @@ static void idle_connections_make_room_beside_clients(void **state)
 {
     struct stream_rig rig;
     open_with_two_backends(&rig);
-    int clients[190];
-    for (int i = 0; i < 190; i++)
+    int clients[120]; // with more, their one address would reach its share
+    for (int i = 0; i < 120; i++)
         clients[i] = rig_connect(&rig);
-    ask_with(&rig, clients, GET_WITH_ID, 60);
+    ask_with(&rig, clients, GET_WITH_ID, 100);
     rig_settle(&rig);
-    ask_with(&rig, clients, "GET /y HTTP/1.1\r\nHost: h\r\n\r\n", 40);
-    for (int i = 0; i < 190; i++)
+    ask_with(&rig, clients, "GET /y HTTP/1.1\r\nHost: h\r\n\r\n", 60);
+    for (int i = 0; i < 120; i++)
         close(clients[i]);
     rig_close(&rig);
 }
