@@ -134,7 +134,7 @@ class ServerUpdates(StreamTest):
         self.assertEqual((revision, []), (status["revision"], status.get("old_generations", [])))
 
     def test_a_server_that_stays_keeps_its_connections_and_counts(self):
-        self.start(self.discovering("app", A))
+        self.start(self.discovering("app", A, balancer="round-robin"))
         before = get()
         self.publish(app=[A, B])
         self.assertEqual(1, self.servers()[A]["requests"])
