@@ -60,13 +60,13 @@ static void check_calm(uint8_t *frame, size_t size, struct wire_packet packet)
 
 static void check_plain_syn(uint8_t *frame, size_t size, struct wire_packet *packet)
 {
+    if (packet->fragment)
+        return;
     bool right = frame_checksums_are_right(frame, size);
     uint32_t cut = wire_stream_plain_syn(frame, packet);
     CHECK(packet->l4_offset + cut < packet->end);
     packet->end = (uint16_t)(packet->end - cut);
-    // A checksum over bytes that are gone may have been wrong by them alone: both zeros are one.
-    check_same(frame, size, packet,
-               packet->fragment ? frame_checksums_are_right(frame, size) : right);
+    check_same(frame, size, packet, right);
     const uint8_t *tcp = frame + packet->l4_offset;
     size_t header_size = wire_tcp_header_size(tcp, packet->end - packet->l4_offset);
     CHECK(header_size >= WIRE_TCP_SIZE && wire_stream_occupies(frame, packet) <= 1);

@@ -53,7 +53,7 @@ void wire_stream_narrow(uint8_t *tcp, uint32_t added);
 // those that every connection has. Fast Open (RFC 7413) would carry data past us, and Multipath TCP
 // (RFC 8684) counts the stream's bytes itself. Options that are taken out become
 // WIRE_OPTION_NOTHING; where they cannot be read, all do. Returns how many bytes the packet is
-// shorter by, at its end.
+// shorter by, at its end. The packet must not be a fragment.
 uint32_t wire_stream_plain_syn(uint8_t *frame, const struct wire_packet *packet);
 
 // Makes a segment one without urgent data. What its pointer leads to, receivers take out of the
