@@ -189,6 +189,11 @@ bool secrets_hides(const struct secrets *secrets, const struct tree_node *value)
            uses_of(secrets, value) != USE_PUBLIC;
 }
 
+bool secrets_hides_key(const struct secrets *secrets, const struct tree_node *entry)
+{
+    return entry->key && (uses_of(secrets, entry->key) & USE_SECRET);
+}
+
 static struct secret trim(struct span text, struct secret secret)
 {
     while (secret.start < secret.end && strchr(" \t\r\n", text.data[secret.start]))
@@ -262,7 +267,7 @@ static void find_scalar(struct finder *finder, const struct tree_node *node, boo
 static void find_below(struct finder *finder, const struct tree_node *node)
 {
     if (node->key) // a key can have an anchor too
-        find_scalar(finder, node->key, uses_of(finder->secrets, node->key) & USE_SECRET);
+        find_scalar(finder, node->key, secrets_hides_key(finder->secrets, node));
     if (node->kind == TREE_TEXT || node->is_alias) {
         find_scalar(finder, node, secrets_hides(finder->secrets, node));
         return;
@@ -302,7 +307,7 @@ static void mask_words_below(struct config_problems *problems, const struct secr
         mask_words_at(problems, node);
     if (node->kind == TREE_REFUSED && uses_of(secrets, node) != USE_PUBLIC)
         mask_words_at(problems, node);
-    if (node->key && (uses_of(secrets, node->key) & USE_SECRET))
+    if (secrets_hides_key(secrets, node))
         mask_words_at(problems, node->key);
     for (const struct tree_node *it = node->first; it; it = it->next)
         mask_words_below(problems, secrets, it);

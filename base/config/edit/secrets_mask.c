@@ -27,6 +27,8 @@ static bool is_masked_copy(const struct secrets *secrets, const struct tree_node
 {
     if (original->kind != copy->kind || original->count != copy->count)
         return false;
+    if (secrets_hides_key(secrets, original) && !secrets_is_mask(copy->key))
+        return false;
     if (original->kind == TREE_TEXT)
         return secrets_hides(secrets, original) ? secrets_is_mask(copy)
                                                 : strcmp(original->text, copy->text) == 0;

@@ -24,6 +24,8 @@ bool secrets_find(struct span text, struct arena *arena, struct secrets *secrets
 
 // Returns true if the value, which may be an alias, is one of the secrets.
 bool secrets_hides(const struct secrets *secrets, const struct tree_node *value);
+// Returns true if the key of a map's entry is hidden. An item of a list has none.
+bool secrets_hides_key(const struct secrets *secrets, const struct tree_node *entry);
 
 // Returns the bytes of a value without the white space around them.
 struct secret secrets_extent(struct span text, const struct tree_node *value);
