@@ -5,6 +5,7 @@
 
 #define HASTE      4u // times as often, while the state is changing
 #define TIMEOUT_NS NANOSECONDS_PER_SECOND
+#define STEP_NS    (16ULL * NANOSECONDS_PER_MILLISECOND)
 #define FIRST_NS   (1ull * NANOSECONDS_PER_SECOND)
 
 const char *health_state_text(enum health_state state)
@@ -41,13 +42,17 @@ static uint64_t short_pause_ns(const struct judge *judge, const struct config_he
 }
 
 uint64_t judge_pause_ns(const struct judge *judge, const struct config_health *how,
-                        struct random *random)
+                        struct random *random, uint64_t now_ns)
 {
     bool changes = judge->state == HEALTH_UNKNOWN || judge->against > 0;
     uint64_t pause_ns = changes ? short_pause_ns(judge, how) : how->interval_ns;
     if (!changes && judge->state == HEALTH_DOWN && how->down_interval_ns)
         pause_ns = how->down_interval_ns;
-    return pause_ns + pause_ns / 10 + random_below(random, pause_ns / 10 + 1);
+    const uint64_t jitter_ns = pause_ns / 10;
+    const uint64_t step_ns = jitter_ns < STEP_NS ? 1 : STEP_NS;
+    const uint64_t earliest_ns = now_ns + pause_ns + jitter_ns;
+    return round_up_u64(earliest_ns + random_below(random, jitter_ns + 2 - step_ns), step_ns) -
+           now_ns;
 }
 
 uint64_t judge_first_ns(const struct config_health *how, struct random *random)

@@ -28,9 +28,10 @@ bool judge_take(struct judge *judge, const struct config_health *how, bool good)
 uint64_t judge_timeout_ns(const struct config_health *how);
 
 // How long until the next check. A tenth to a fifth is added at random, so that servers that were
-// asked together once are not for ever.
+// asked together once are not for ever. Within that range, the pause ends at a multiple of 16 ms if
+// it can, so that the checks of many servers share their wakeups.
 uint64_t judge_pause_ns(const struct judge *judge, const struct config_health *how,
-                        struct random *random);
+                        struct random *random, uint64_t now_ns);
 
 // The same before the first check: some time within a short pause, and a second.
 uint64_t judge_first_ns(const struct config_health *how, struct random *random);

@@ -1,5 +1,7 @@
 #include <errno.h>
 #include <fcntl.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,8 +18,9 @@
 #define URL_SIZE      1024u
 #define HEADER_SIZE   1536u
 #define PLACE_SIZE    320u
-#define CONNECT_MAX_S 3600L // above any `timeout`, unlike libcurl's default
-#define AUTHORITIES_S 60L   // for so long a changed file of authorities is not seen
+#define SEND_SIZE     16384L // the smallest buffer; libcurl zeroes one for each request
+#define CONNECT_MAX_S 3600L  // above any `timeout`, unlike libcurl's default
+#define AUTHORITIES_S 60L    // for so long a changed file of authorities is not seen
 
 // ---- Where libcurl's sockets and times are watched.
 
@@ -31,8 +34,8 @@ static int watch(CURL *curl, curl_socket_t fd, int what, void *context, void *of
         return epoll_ctl(probes->epoll_fd, EPOLL_CTL_DEL, fd, NULL) & 0; // it may be closed
     event.events =
         (what & CURL_POLL_IN ? (uint32_t)EPOLLIN : 0) | (what & CURL_POLL_OUT ? EPOLLOUT : 0);
-    if (epoll_ctl(probes->epoll_fd, EPOLL_CTL_MOD, fd, &event) == 0 ||
-        epoll_ctl(probes->epoll_fd, EPOLL_CTL_ADD, fd, &event) == 0)
+    if (epoll_ctl(probes->epoll_fd, EPOLL_CTL_ADD, fd, &event) == 0 ||
+        (errno == EEXIST && epoll_ctl(probes->epoll_fd, EPOLL_CTL_MOD, fd, &event) == 0))
         return 0;
     // An error from this callback would stop all checks of the group. This one times out instead.
     const int error = errno;
@@ -135,9 +138,12 @@ static size_t take_body(char *data, size_t one, size_t size, void *context)
 static curl_socket_t open_socket(void *context, curlsocktype purpose, struct curl_sockaddr *address)
 {
     struct probe *probe = context;
-    int fd = probe_open_socket(probe, address->family, address->socktype);
+    int fd = probe_open_socket(probe, address->family, address->socktype | SOCK_NONBLOCK);
     probe->socket_error = fd < 0 ? errno : 0;
     probe->curl_fd = fd;
+    // The client speaks first, so its first bytes can also complete TCP's handshake.
+    if (fd >= 0 && address->family != AF_UNIX)
+        setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &(int){0}, sizeof(int));
     return fd;
 }
 
@@ -285,7 +291,8 @@ static enum error probe_curl_begin(struct probe *probe, const struct probe_reque
     curl_easy_setopt(curl, CURLOPT_PRIVATE, probe);
     curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, probe->why);
     curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
-    curl_easy_setopt(curl, CURLOPT_NOPROXY, "*");
+    curl_easy_setopt(curl, CURLOPT_PROXY, "");
+    curl_easy_setopt(curl, CURLOPT_UPLOAD_BUFFERSIZE, SEND_SIZE);
     curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https");
     curl_easy_setopt(curl, CURLOPT_OPENSOCKETFUNCTION, open_socket);
     curl_easy_setopt(curl, CURLOPT_OPENSOCKETDATA, probe);

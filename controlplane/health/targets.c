@@ -221,14 +221,14 @@ static void decide(struct targets *targets, struct target *target, uint64_t now_
 }
 
 static uint64_t pause_ns(struct targets *targets, const struct target *target,
-                         const struct judge *judge)
+                         const struct judge *judge, uint64_t now_ns)
 {
     bool relaxed = !target->has_peers && !(target->checkers & SELF) && judge->against == 0 &&
                    target->verdict != HEALTH_UNKNOWN &&
                    share_verdict(target->states, target->checkers) == target->verdict;
     // While a server is down, the other nodes' news says nothing about its single VIP addresses.
     relaxed &= target->round.count <= 1 || target->verdict == HEALTH_UP;
-    return judge_pause_ns(judge, target->how, &targets->random) * (relaxed ? RELAXED : 1);
+    return judge_pause_ns(judge, target->how, &targets->random, now_ns) * (relaxed ? RELAXED : 1);
 }
 
 static void share(struct targets *targets, struct target *target, uint64_t now_ns)
@@ -413,7 +413,7 @@ static void judge_vip_probe(struct targets *targets, uint64_t key, const char *f
     }
     summarize_vips(targets, target, now_ns);
     if (check->address)
-        check->due_ns = now_ns + pause_ns(targets, target, &check->judge);
+        check->due_ns = now_ns + pause_ns(targets, target, &check->judge, now_ns);
     schedule_vips(targets, target, now_ns);
 }
 
@@ -457,7 +457,7 @@ void targets_judge(struct targets *targets, uint64_t key, const void *result, co
         check_type_of(target->how->check)->judge(targets, target, result, now_ns);
     else if (judge_take(&target->own, target->how, !failure))
         targets_announce(targets, target, now_ns);
-    targets_check_at(targets, target, now_ns + pause_ns(targets, target, &target->own));
+    targets_check_at(targets, target, now_ns + pause_ns(targets, target, &target->own, now_ns));
 }
 
 void targets_note_reply(struct targets *targets, uint64_t key, bool has_replied)

@@ -409,13 +409,14 @@ static enum error tell_verdicts(struct health *health, uint64_t now_ns)
         collect_changes(health, up, down);
     if (all)
         health->all_ns = now_ns + ALL_NS;
+    if (!all && json_array_size(up) + json_array_size(down) == 0 && now_ns < health->heartbeat_ns) {
+        json_decref(up);
+        json_decref(down);
+        return ERROR_NONE;
+    }
     json_t *arguments = json_pack("{s:b, s:b, s:o, s:o, s:I, s:I}", "all", all, "more",
                                   health->tells_all, "up", up, "down", down, "config_version",
                                   health->versions.config, "hosts_version", health->versions.hosts);
-    if (!all && json_array_size(up) + json_array_size(down) == 0 && now_ns < health->heartbeat_ns) {
-        json_decref(arguments);
-        return ERROR_NONE;
-    }
     health->heartbeat_ns = now_ns + HEARTBEAT_NS;
     return ask(health, "health", arguments, HEALTH_ASKED_VERDICTS);
 }
