@@ -105,6 +105,11 @@ static void half_close_late(void)
     shutdown(client, SHUT_WR);
 }
 
+static void break_off(void)
+{
+    shutdown(server, SHUT_WR);
+}
+
 static void time_out(void)
 {
 }
@@ -119,6 +124,7 @@ static void an_unframed_message_that_is_cut_ends_with_a_reset(void **state)
         {"", GET_1_0, HALF, stop, false},
         {"", GET_1_0, HALF, reset_by_command, false},
         {"", GET_1_0, HALF, half_close_late, false},
+        {"", GET_1_0, HALF, break_off, false},
         {"", "GET / HTTP/1.1\r\nHost: h\r\n" UPGRADE, "HTTP/1.1 101 OK\r\n" UPGRADE "half", stop,
          true},
         {"protocol: tcp", GET_1_0, "half", stop, true},
@@ -135,6 +141,19 @@ static void an_unframed_message_that_is_cut_ends_with_a_reset(void **state)
         if (read_to_end(client) != ECONNRESET ||
             (cases[i].is_tunnel && read_to_end(server) != ECONNRESET))
             fail_msg("case %zu ended without a reset", i);
+        end();
+    }
+}
+
+static void a_framed_response_is_reset_if_weir_cuts_it_but_not_if_its_server_does(void **state)
+{
+    void (*const cuts[])(void) = {break_off, reset_by_command};
+    for (size_t i = 0; i < COUNT_OF(cuts); i++) {
+        begin("", "GET / HTTP/1.1\r\nHost: h\r\n\r\n");
+        rig_say(server, HALF);
+        rig_read_through(client, "half");
+        cuts[i]();
+        assert_int_equal(read_to_end(client), cuts[i] == break_off ? 0 : ECONNRESET);
         end();
     }
 }
@@ -167,6 +186,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_chunk_is_whole_before_the_next_one_arrives),
         cmocka_unit_test(an_unframed_message_that_is_cut_ends_with_a_reset),
+        cmocka_unit_test(a_framed_response_is_reset_if_weir_cuts_it_but_not_if_its_server_does),
         cmocka_unit_test(an_unframed_message_that_is_complete_ends_with_a_fin),
         cmocka_unit_test(an_upload_that_is_cut_ends_with_a_reset),
     };

@@ -177,6 +177,14 @@ class Topics(StreamTest):
         partitions = self.broker.ask("topic", "show", "tasks")["partitions"]
         self.assertLess(150, min(each["next_offset"] for each in partitions))
 
+    def test_records_with_one_key_stay_in_one_partition_and_in_order(self):
+        self.topic("create", "accounts", "--partitions", "4")
+        self.produce("accounts", "".join(f"a={n}\n" for n in range(1000)), "--key-separator", "=")
+        partitions = self.broker.ask("topic", "show", "accounts")["partitions"]
+        self.assertEqual([0, 0, 0, 1000], sorted(each["next_offset"] for each in partitions))
+        self.assertEqual([str(n) for n in range(1000)],
+                         self.topic("consume", "accounts").stdout.split())
+
     def test_an_idle_pipe_notices_the_end_of_the_log(self):
         self.topic("create", "slow")
         words = [self.broker.weirctl, "--socket", self.broker.socket, "topic", "produce", "slow"]
