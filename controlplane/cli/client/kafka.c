@@ -33,9 +33,8 @@ static int connect_again(const char *socket)
     if (ipc_client_open(socket, &client, why, sizeof(why)) != ERROR_NONE)
         return -1;
     json_t *reply;
-    if (ipc_client_call(client, "log.connect", NULL, REQUEST_TIMEOUT_MS, &reply, &fd) == ERROR_NONE)
+    if (request_call_or_repeat(socket, client, "log.connect", NULL, &reply, &fd) == ERROR_NONE)
         json_decref(reply);
-    ipc_client_close(client);
     return fd;
 }
 
@@ -126,17 +125,12 @@ static enum cli_exit make_client(struct kafka *kafka, rd_kafka_type_t type,
 // By the first connection it shows whether there is a data plane, and whether it has a log.
 static enum cli_exit connect_first(const struct options *options, int *fd)
 {
-    struct ipc_client *client;
     json_t *answer;
-    enum cli_exit result = request_open(options, &client);
-    if (result != CLI_OK)
-        return result;
-    result = request_call(client, "log.connect", NULL, &answer, fd);
+    enum cli_exit result = request_query(options, "log.connect", NULL, &answer, fd);
     if (result == CLI_OK)
         json_decref(answer);
     if (result == CLI_OK && *fd < 0)
         result = request_not_understood("log.connect");
-    ipc_client_close(client);
     return result;
 }
 

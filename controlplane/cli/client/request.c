@@ -126,17 +126,10 @@ static enum cli_exit lost(const char *method, int timeout_ms, enum error error)
     }
 }
 
-enum cli_exit request_call(struct ipc_client *client, const char *method, json_t *arguments,
-                           json_t **result, int *fd)
+// Takes `reply`, and the descriptor `got` that came with it.
+static enum cli_exit take_reply(const char *method, json_t *reply, int got, json_t **result,
+                                int *fd)
 {
-    json_t *reply;
-    int got = -1, timeout_ms = patience_ms(method, arguments);
-    enum error error =
-        ipc_client_call(client, method, arguments, timeout_ms, &reply, fd ? &got : NULL);
-    json_decref(arguments);
-    if (error)
-        return lost(method, timeout_ms, error);
-
     enum cli_exit outcome = CLI_OK;
     json_t *value = json_object_get(reply, "result");
     if (json_object_get(reply, "error"))
@@ -150,6 +143,46 @@ enum cli_exit request_call(struct ipc_client *client, const char *method, json_t
     else if (got >= 0)
         close(got);
     json_decref(reply);
+    return outcome;
+}
+
+enum cli_exit request_call(struct ipc_client *client, const char *method, json_t *arguments,
+                           json_t **result, int *fd)
+{
+    json_t *reply;
+    int got = -1, timeout_ms = patience_ms(method, arguments);
+    enum error error = ipc_client_call(client, method, arguments, timeout_ms, &reply, &got);
+    json_decref(arguments);
+    return error ? lost(method, timeout_ms, error) : take_reply(method, reply, got, result, fd);
+}
+
+enum error request_call_or_repeat(const char *socket, struct ipc_client *client, const char *method,
+                                  json_t *arguments, json_t **reply, int *fd)
+{
+    char why[256];
+    enum error error = ipc_client_call(client, method, arguments, REQUEST_TIMEOUT_MS, reply, fd);
+    ipc_client_close(client);
+    if (error != ERROR_CLOSED || ipc_client_open(socket, &client, why, sizeof(why)))
+        return error;
+    error = ipc_client_call(client, method, arguments, REQUEST_TIMEOUT_MS, reply, fd);
+    ipc_client_close(client);
+    return error;
+}
+
+enum cli_exit request_query(const struct options *options, const char *method, json_t *arguments,
+                            json_t **result, int *fd)
+{
+    struct ipc_client *client;
+    json_t *reply;
+    int got = -1;
+    enum cli_exit outcome = request_open(options, &client);
+    if (outcome == CLI_OK) {
+        const enum error error = request_call_or_repeat(request_socket(options), client, method,
+                                                        arguments, &reply, &got);
+        outcome = error ? lost(method, REQUEST_TIMEOUT_MS, error)
+                        : take_reply(method, reply, got, result, fd);
+    }
+    json_decref(arguments);
     return outcome;
 }
 

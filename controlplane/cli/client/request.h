@@ -31,6 +31,16 @@ enum cli_exit request_call_whole(struct ipc_client *client, const char *method, 
 enum cli_exit request_once(const struct options *options, const char *method, json_t *arguments,
                            json_t **result);
 
+// Like request_once(), for a request that is safe to repeat. In an upgrade, the old process holds
+// requests about the log, and drops them once the new one listens. The new one is then asked.
+enum cli_exit request_query(const struct options *options, const char *method, json_t *arguments,
+                            json_t **result, int *fd);
+
+// The part of request_query() that prints nothing. It closes `client`, which is connected to
+// `socket`, and is otherwise like ipc_client_call().
+enum error request_call_or_repeat(const char *socket, struct ipc_client *client, const char *method,
+                                  json_t *arguments, json_t **reply, int *fd);
+
 // Tells that a method's answer has not the shape it should have. Returns CLI_UNREACHABLE.
 enum cli_exit request_not_understood(const char *method);
 

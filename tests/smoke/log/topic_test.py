@@ -2,12 +2,13 @@
 
 import json
 import os
+import pathlib
 import signal
 import subprocess
 
 import harness
-from lab import run
-from streams import HOST, StreamTest, configuration
+from lab import run, wait_until
+from streams import HOST, StreamTest, configuration, upgraded
 
 PORT = 9092
 BROKER = f"{HOST}:{PORT}"
@@ -195,6 +196,40 @@ class Topics(StreamTest):
             self.broker.stop()
             self.assertEqual(UNREACHABLE, producer.wait(30))
             self.assertEqual("2 records acknowledged\n", producer.stdout.read())
+
+    def test_a_producer_and_a_follower_continue_through_an_upgrade(self):
+        self.topic("create", "slow")
+        words = [self.broker.weirctl, "--socket", self.broker.socket, "topic"]
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
+        producer = self.enterContext(subprocess.Popen([*words, "produce", "slow"], **pipes))
+        follower = self.enterContext(subprocess.Popen(
+            [*words, "consume", "slow", "--follow", "--count", "2"], **pipes))
+        self.addCleanup(follower.kill)
+        print("before", file=producer.stdin, flush=True)
+        self.assertEqual("before\n", follower.stdout.readline())
+        with upgraded(self.broker):
+            self.assertEqual("2 records acknowledged\n", producer.communicate("after\n", 60)[0])
+            self.assertEqual("after\n", follower.communicate(timeout=60)[0])
+        self.assertEqual((OK, OK), (producer.returncode, follower.returncode))
+
+    def test_a_busy_worker_continues_through_an_upgrade(self):
+        self.topic("create", "tasks", "--partitions", "1")
+        self.produce("tasks", LINES)
+        done = pathlib.Path(self.file("done", b""))
+        worker = self.lab.start("worker", [
+            self.broker.weirctl, "--socket", self.broker.socket, "topic", "work", "tasks", "--",
+            "sh", "-c", 'echo "$(cat)" >>"$0"', str(done)])
+
+        def runs():
+            return done.read_text(encoding="utf-8").splitlines()
+        wait_until(runs, 60, "the first task")
+        with upgraded(self.broker):
+            before = len(runs())
+            wait_until(lambda: len(runs()) > before + 5, 60, "more tasks")
+            worker.signal(signal.SIGTERM)
+            self.assertEqual(OK, worker.wait(60), worker.said())
+        tasks = list(dict.fromkeys(runs()))
+        self.assertEqual(LINES.splitlines()[:len(tasks)], tasks)
 
     def test_who_has_no_log_says_so(self):
         plane = self.new_plane(configuration())

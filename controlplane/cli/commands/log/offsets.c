@@ -46,14 +46,15 @@ enum cli_exit offsets_describe_group(const struct options *options, const char *
     json_t *listing;
     bool exists = false;
     *group = NULL;
-    enum cli_exit result = request_once(options, "show.groups", NULL, &listing);
+    enum cli_exit result = request_query(options, "show.groups", NULL, &listing, NULL);
     if (result != CLI_OK)
         return result;
     JSON_FOR_EACH (item, json_object_get(listing, "groups"))
         exists |= strcmp(get_text_or(item, "name", ""), name) == 0;
     json_decref(listing);
-    return exists ? request_once(options, "show.group", json_pack("{s:s}", "name", name), group)
-                  : CLI_OK;
+    return exists
+               ? request_query(options, "show.group", json_pack("{s:s}", "name", name), group, NULL)
+               : CLI_OK;
 }
 
 int64_t offsets_committed(const json_t *group, const char *topic, int32_t partition)

@@ -388,7 +388,7 @@ static enum cli_exit delete_records(const struct options *options, const char *n
 static void warn_if_delay_topic(const struct options *options, const char *name)
 {
     json_t *delays;
-    if (request_once(options, "show.delays", NULL, &delays) != CLI_OK)
+    if (request_query(options, "show.delays", NULL, &delays, NULL) != CLI_OK)
         return;
     JSON_FOR_EACH (pair, json_object_get(delays, "topics")) {
         if (strcmp(get_text_or(pair, "topic", ""), name) == 0)
@@ -453,7 +453,7 @@ enum cli_exit topic_describe(const struct options *options, const char *name, js
     json_t *arguments = json_pack("{s:s}", "name", name);
     if (!arguments)
         return request_not_utf8();
-    return request_once(options, "show.topic", arguments, topic);
+    return request_query(options, "show.topic", arguments, topic, NULL);
 }
 
 const struct command topic_commands[] = {

@@ -86,9 +86,9 @@ static enum cli_exit describe(struct worker *worker, int32_t partition, json_t *
 {
     json_t *arguments = json_pack("{s:s, s:i}", "name", worker->topic, "partition", partition);
     *description = NULL;
-    enum cli_exit result = arguments
-                               ? request_once(worker->options, "show.topic", arguments, description)
-                               : request_no_memory();
+    enum cli_exit result =
+        arguments ? request_query(worker->options, "show.topic", arguments, description, NULL)
+                  : request_no_memory();
     if (result != CLI_OK)
         return result;
     const json_t *id = json_object_get(worker->description, "id");
