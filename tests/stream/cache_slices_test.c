@@ -242,11 +242,11 @@ static void a_reply_is_continued_if_the_fetch_of_its_end_breaks(void **state)
     PLAY("2( 206", "b.");
     get('d', 2 * S, 3 * S, ""); // for the first client
     send_range(trace_socket('c'), S, 2 * S);
-    assert_int_equal(read_bytes('2', S, 2 * S), 2 * S);
+    const uint64_t at = read_bytes('2', S, 2 * S); // the next fetch can overtake the last bytes
     begin_fetch('e', 2 * S, 3 * S);
     struct sender sender;
     start_sending(&sender, 'e', 2 * S, 3 * S);
-    assert_int_equal(read_bytes('2', 2 * S, 3 * S), 3 * S);
+    assert_int_equal(read_bytes('2', at, 3 * S), 3 * S);
     pthread_join(sender.thread, NULL);
 }
 
