@@ -1,5 +1,6 @@
 // A Valgrind tool that counts the writes of workers to shared cache lines. A line is shared from
 // the second time that its writer changes: after one change, it may only have been handed over.
+// A block can also be handed on twice and then stay, so only RUN_MAX writes in a row count.
 // Reads, other threads and the kernel are not counted. Valgrind runs one thread at a time.
 //
 // Each connection to the control socket ends a period. The tool then prints a stack that wrote the
@@ -15,12 +16,14 @@
 #include <valgrind/pub_tool_tooliface.h>
 
 #define LINE_SIZE   64
+#define RUN_MAX     128
 #define THREADS_MAX 500 // the default of --max-threads
 
 struct line {
     VgHashNode node;
     ThreadId writer;
     UInt writers; // the first, and one for each change
+    ULong run;    // writes since the last change
     ULong shared_writes;
     ExeContext *stack;
 };
@@ -45,8 +48,9 @@ static void note_write(Addr address)
         VG_(HT_add_node)(lines, line);
     }
     line->writers += line->writer != running;
+    line->run = line->writer == running ? line->run + 1 : 1;
     line->writer = running;
-    if (line->writers > 2 && line->shared_writes++ == 0)
+    if (line->writers > 2 && line->run <= RUN_MAX && line->shared_writes++ == 0)
         line->stack = VG_(record_ExeContext)(running, 0);
 }
 
