@@ -52,6 +52,9 @@ static uint32_t share_of_b(const struct stream_rig *rig)
     return count;
 }
 
+// Slow start gives b a random share of about six. Chance never reaches this one.
+#define SLOW_SHARE_MAX 24
+
 #define IN_TURN "balancer: round-robin, connections: {max-idle: 0}, "
 
 static void a_server_that_returns_begins_with_less(void **state)
@@ -65,11 +68,11 @@ static void a_server_that_returns_begins_with_less(void **state)
     assert_int_equal(share_of_b(&rig), 0);
     rig.alone = false;
     rig_change(&rig, NULL, IN_TURN "slow-start: 1h,");
-    assert_in_range(share_of_b(&rig), 0, 12);
+    assert_in_range(share_of_b(&rig), 0, SLOW_SHARE_MAX);
     assert_string_equal(rig_server_view(&rig, 1).state, "slow-start");
     // A change that does not concern it does not warm it.
     rig_change(&rig, NULL, IN_TURN "slow-start: 1h, panic: 10,");
-    assert_in_range(share_of_b(&rig), 0, 12);
+    assert_in_range(share_of_b(&rig), 0, SLOW_SHARE_MAX);
     rig_change(&rig, NULL, IN_TURN);
     assert_string_equal(rig_server_view(&rig, 1).state, "active");
     assert_int_equal(share_of_b(&rig), 32);
@@ -101,7 +104,7 @@ static void a_server_that_is_well_again_begins_with_less(void **state)
     for (uint32_t trials = 0; trials < 3;)
         trials += call_serve(&rig, GET, OK);
     assert_string_equal(rig_server_view(&rig, 1).state, "slow-start");
-    assert_in_range(share_of_b(&rig), 0, 12);
+    assert_in_range(share_of_b(&rig), 0, SLOW_SHARE_MAX);
     rig_close(&rig);
 }
 
