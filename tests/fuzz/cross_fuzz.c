@@ -40,15 +40,6 @@ static void check_sides(const uint8_t *frame, const struct wire_packet *packet,
     CHECK(packet->destination_port == port_of(!echo_asks(packet), sides->destination_port));
 }
 
-// Such a message has the other zero of one's complement as its checksum. An update makes it right.
-static bool is_all_zeros(const uint8_t *frame, const struct wire_packet *packet)
-{
-    for (size_t at = packet->l4_offset; at < packet->end; at++)
-        if (frame[at] != 0)
-            return false;
-    return true;
-}
-
 static void check_packet(const uint8_t *data, size_t size, struct wire_packet packet)
 {
     bool to_v4 = packet.kind == WIRE_IPV6;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "dataplane/packet/wire/parse.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/packet/frame.h"
 
@@ -25,6 +26,15 @@ static inline struct ip_address example_address(bool v4, uint8_t last)
     const uint8_t bytes[16] = {0x20, 0x01, 0x0d, 0xb8, [15] = last};
     const uint8_t four_bytes[4] = {198, 51, 100, last};
     return v4 ? ip_from_v4(four_bytes) : ip_from_v6(bytes);
+}
+
+// Such a message has the other zero of one's complement as its checksum. An update makes it right.
+static inline bool is_all_zeros(const uint8_t *frame, const struct wire_packet *packet)
+{
+    for (size_t at = packet->l4_offset; at < packet->end; at++)
+        if (frame[at] != 0)
+            return false;
+    return true;
 }
 
 // Checks an input as it is, and with its checksums made right, which the fuzzer then need not

@@ -95,7 +95,8 @@ static void check_rewrite(const uint8_t *original, size_t size, const struct wir
     again.source_port = packet->source_port;
     again.destination_port = packet->destination_port;
     CHECK(same(packet, &again));
-    CHECK(frame_checksums_are_right(frame, size) == frame_checksums_are_right(original, size));
+    CHECK(is_all_zeros(original, packet) ||
+          frame_checksums_are_right(frame, size) == frame_checksums_are_right(original, size));
 
     wire_rewrite_destination(frame, packet, &destination, packet->destination_port);
     wire_rewrite_source(frame, packet, &source, packet->source_port);
