@@ -639,6 +639,26 @@ static void idle_connections_give_way_and_leave_the_memory_to_requests(void **st
         quic_close(&others[i]);
 }
 
+// Of 32 slots, clients have 24, and those of HTTP/3 two more.
+static void a_burst_that_has_gone_idle_refuses_nobody(void **state)
+{
+    static struct quic_client others[26];
+    static const char *const sources[] = {"127.0.0.2", "127.0.0.3"};
+    rig_open_as(&rig, configuration("connections: 32, memory: 64MiB", "http3: on", ""));
+    for (uint32_t i = 0; i < COUNT_OF(others); i++) {
+        others[i].source = sources[i % 2];
+        quic_connect(&others[i]);
+    }
+    rig_outlast_ms(&rig, 1500);
+    RIG_AWAIT(rig_sum(&rig, rig_family(&rig, "weir_http3_connections"), 0) <= 24);
+    rig_outlast_ms(&rig, 1500);
+    assert_int_equal(rig_count(&rig, STREAM_LISTENER_EVICTED, LEDGER_LISTENER), 2);
+    quic_connect(&client);
+    assert_contains(response_of(request(HEAD("GET", "/own"), true)), ":status 200");
+    for (uint32_t i = 0; i < COUNT_OF(others); i++)
+        quic_close(&others[i]);
+}
+
 // The last connection takes the client beyond 6/7 of the 24 that clients may have.
 static void a_client_with_unfinished_requests_stops_at_its_share(void **state)
 {
@@ -743,6 +763,7 @@ int main(void)
         cmocka_unit_test_teardown(the_initial_congestion_window_has_32_packets, stop),
         cmocka_unit_test_teardown(many_handshakes_need_retry, stop),
         cmocka_unit_test_teardown(idle_connections_give_way_and_leave_the_memory_to_requests, stop),
+        cmocka_unit_test_teardown(a_burst_that_has_gone_idle_refuses_nobody, stop),
         cmocka_unit_test_teardown(a_client_with_unfinished_requests_stops_at_its_share, stop),
         cmocka_unit_test_teardown(a_client_must_ask_for_h3, stop),
         cmocka_unit_test_teardown(stateless_replies_are_smaller_than_their_cause, stop),

@@ -83,3 +83,9 @@ bool transport_admits_socketless(struct transport *transport)
     }
     return admits;
 }
+
+bool transport_owes_socketless(const struct transport *transport)
+{
+    return transport->holdings.socketless > 0 && (balance_of(transport, RESOURCE_SLOTS) < 0 ||
+                                                  balance_of(transport, RESOURCE_MEMORY) < 0);
+}

@@ -32,3 +32,6 @@ bool transport_lacks(const struct transport *transport, enum resource resource);
 // Returns true if a client without a socket may have a slot. It cannot wait, so it may take a part
 // of the last quarter while room is being made.
 bool transport_admits_socketless(struct transport *transport);
+
+// Returns true if there are such clients, and that part is not wholly free for the next ones.
+bool transport_owes_socketless(const struct transport *transport);

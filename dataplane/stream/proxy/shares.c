@@ -302,6 +302,10 @@ static void review_room(struct proxy *proxy)
     const uint64_t began_ns = clock_monotonic_ns();
     take_census(proxy);
     judge_clients(proxy);
+    // An HTTP/3 client cannot wait, so its room is made before it comes. An evicted one needs a
+    // moment to go.
+    if (now_ns >= shares->evicted_ns + INTERVAL_NS && transport_owes_socketless(proxy->transport))
+        proxy->claims.holdings->clients_wait = true;
     const uint64_t rest_ns = CENSUS_PART * (clock_monotonic_ns() - began_ns);
     shares->next_ns = now_ns + min_u64(max_u64(rest_ns, INTERVAL_NS), INTERVAL_MAX_NS);
     timer_cancel(transport_timers(proxy->transport), &shares->timer);
@@ -399,6 +403,7 @@ static bool evict_batch(struct proxy *proxy, bool lacks_memory, bool needs_socke
         if (!client || (needs_sockets && !client->connection) || !is_idle(client, true))
             continue;
         evict(client);
+        shares->evicted_ns = transport_now_ns(proxy->transport);
         count++;
     }
     return count > 0;

@@ -31,9 +31,10 @@ struct candidate {
 
 // Starts zeroed.
 struct shares {
-    uint64_t next_ns;   // of the next look at the room
-    struct timer timer; // ends the worker's sleep at that time, while `is_short`
-    uint32_t appeals;   // of other workers, that this one has seen
+    uint64_t next_ns;    // of the next look at the room
+    struct timer timer;  // ends the worker's sleep at that time, while `is_short`
+    uint64_t evicted_ns; // when it last closed an idle connection
+    uint32_t appeals;    // of other workers, that this one has seen
     bool is_short;
     bool is_sorted;
     bool has_busy;                // a tally has `is_busy`
