@@ -69,7 +69,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         "POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 9\r\n\r\n",
     };
     if (!rig.streams) {
+        // A breaker would carry failures to later inputs, and give its trials new connections.
         rig_open_as(&rig, RIG_HEAD "backends: [{name: app, connections: {protocol: http2},\n"
+                                   "  breaker: {consecutive-errors: 0, error-percent: 0},\n"
                                    "  servers: [{name: a, address: %/a}]}]\n"
                                    "listeners: [{name: web, address: %/web, backend: app}]\n");
         atexit(close_rig);
