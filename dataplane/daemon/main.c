@@ -41,6 +41,10 @@
 #define EXIT_USAGE   2
 #define EXIT_WAIT_MS 10000
 
+// jemalloc(3) would keep free pages for ten seconds. Those of a burst of handshakes would then add
+// to the memory of the transfers that follow it.
+const char *malloc_conf = "dirty_decay_ms:1000";
+
 static const char usage[] =
     "usage: weir-dataplane --config FILE [--name NODE] [--socket PATH]\n"
     "       weir-dataplane --config FILE [--name NODE] --check\n"
