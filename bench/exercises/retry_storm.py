@@ -7,7 +7,7 @@ from kit.model import Bars, Curves, Exercise, Result, number, rises
 from kit.origin import Origin, backend_of
 from kit.rig import Rig
 
-RATE = 160  # of a capacity of about 290 per second
+RATE = 165  # of a capacity of 300 per second
 SERVERS, WORKERS, SERVICE_SECONDS = 3, 2, 0.02
 PAUSE_SECONDS = 1
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import heapq
 import time
 
 from kit.rig import Config
@@ -19,7 +20,9 @@ class Origin:
         self.in_flight = self.peak_in_flight = 0
         self.running = asyncio.Event()  # while it is clear, no request completes
         self.running.set()
-        self.workers = asyncio.Semaphore(workers)
+        # A heap of the times at which the workers become free. If each request began only when the
+        # previous sleep has returned, late timers would lower the capacity.
+        self.free_at = [0.0] * workers
 
     async def start(self) -> str:
         server = await asyncio.start_server(self.serve, "127.0.0.1", 0, backlog=4096)
@@ -27,15 +30,18 @@ class Origin:
 
     def pause(self, seconds: float) -> None:
         self.running.clear()
+        self.free_at = [time.monotonic() + seconds] * len(self.free_at)
         asyncio.get_running_loop().call_later(seconds, self.running.set)
 
     async def work(self) -> None:
-        self.arrivals.append(time.monotonic())
+        now = time.monotonic()
+        self.arrivals.append(now)
         self.in_flight += 1
         self.peak_in_flight = max(self.peak_in_flight, self.in_flight)
-        async with self.workers:
-            await asyncio.sleep(self.service_s)
-            await self.running.wait()
+        end = max(now, self.free_at[0]) + self.service_s
+        heapq.heapreplace(self.free_at, end)
+        await asyncio.sleep(end - now)
+        await self.running.wait()
         self.in_flight -= 1
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
