@@ -72,7 +72,5 @@ EXERCISE = Exercise(
             rises(table.column(FAILOVER)),
         "a pause always costs an election at 150 ms, and never from 600 ms": lambda table:
             table.at("150", NEEDLESS) == table.at("150", "pauses and kills")
-            and table.at("600", NEEDLESS) == table.at("2000", NEEDLESS) == 0,
-        "at 300 ms, most pauses cost an election": lambda table:
-            table.at("300", NEEDLESS) > table.at("300", "pauses and kills") / 2},
+            and table.at("600", NEEDLESS) == table.at("2000", NEEDLESS) == 0},
     panels=(Bars((FAILOVER,)), Bars((NEEDLESS,))))

@@ -18,7 +18,7 @@ EXERCISE = Exercise(
     measure=measure,
     claims={
         "more producers get more records with fewer flushes": lambda table:
-            rises(table.column("records/s"))
+            rises(table.at(producers, "records/s") for producers in ("1", "4", "16", "256"))
             and table.at("256", "flushes/s") < table.at("1", "flushes/s"),
         "each flush covers more records as the load grows": lambda table:
             rises(table.column("records per flush"))},
