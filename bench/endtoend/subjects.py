@@ -121,7 +121,7 @@ class Testpmd(Subject):
     devices; `5tswap` reads and swaps MAC and IP addresses and ports."""
 
     flow_counts_matter = False
-    RESULT = re.compile(r"CPU cycles/packet=([\d.]+) \(total cycles=\d+ / total \S+ packets=(\d+)")
+    RESULT = re.compile(r"CPU cycles/packet=([\d.]+) \(\w+ cycles=\d+ / total \S+ packets=(\d+)")
 
     @staticmethod
     def program():

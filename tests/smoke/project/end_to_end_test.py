@@ -75,6 +75,8 @@ class Report(unittest.TestCase):
 
     def test_testpmd_is_read_where_it_saw_most(self):
         self.assertEqual(174.53, Testpmd.cycles(TESTPMD_SAID))
+        in_dpdk_24 = TESTPMD_SAID.replace("total cycles", "busy cycles")
+        self.assertEqual(174.53, Testpmd.cycles(in_dpdk_24))
         self.assertIsNone(Testpmd.cycles("testpmd> "))
 
 
