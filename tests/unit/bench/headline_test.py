@@ -6,6 +6,7 @@
 import json
 import subprocess
 import sys
+import tempfile
 import unittest
 from pathlib import Path
 
@@ -14,6 +15,7 @@ sys.path[:0] = [str(ROOT / "bench" / name) for name in ("headlines", "macro")]
 
 import blocks  # noqa: E402
 import paired  # noqa: E402
+import steal  # noqa: E402
 from sections import SECTIONS  # noqa: E402
 
 PAGE = "docs/reference/performance.md"
@@ -56,6 +58,27 @@ class Paired(unittest.TestCase):
             self.assertEqual([False, True, True, True, False],
                              [paired.is_level(paired.Ratio(each, each, each), control)
                               for each in (0.79, 0.81, 1, 1.24, 1.26)])
+
+
+class Steal(unittest.TestCase):
+    def measure(self, before, after):
+        with tempfile.TemporaryDirectory() as folder:
+            stat = Path(folder, "stat")
+            stat.write_text(f"cpu  {before} 0 0\ncpu0 {before} 0 0\n")
+            with steal.limited(stat):
+                stat.write_text(f"cpu  {after} 0 0\ncpu0 {after} 0 0\n")
+
+    def test_a_busy_host_fails_a_measurement_however_idle_the_guest_was(self):
+        with self.assertRaisesRegex(blocks.HeadlineError, "steal time was 11% "):
+            self.measure("5000 0 0 0 0 0 0 0", "5050 1 30 9000 500 3 5 11")
+
+    def test_a_little_or_earlier_steal_time_fails_none(self):
+        self.measure("0 0 0 0 0 0 0 700", "50 1 30 0 0 4 5 710")
+        self.measure("9 0 9 9 0 0 0 9", "9 0 9 9 0 0 0 9")
+
+    def test_the_kernel_has_these_columns(self):
+        wanted, stolen = steal.read_ticks(Path("/proc/stat"))
+        self.assertLess(stolen, wanted)
 
 
 class Blocks(unittest.TestCase):
