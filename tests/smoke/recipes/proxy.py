@@ -4,7 +4,7 @@ import contextlib
 import socket
 
 from lab import wait_until
-from recipes.rig import FILES, OFFICE, ONE, SECONDS, TWO, VISITOR, WEIR, Origin
+from recipes.rig import FILES, GRPC_PORT, OFFICE, ONE, SECONDS, TWO, VISITOR, WEIR, Origin
 from servers import wait_for_listener
 
 
@@ -96,8 +96,9 @@ class Proxy:
         self.assertEqual(b"data: 1\n", self.send("/events/a").getresponse().readline())
 
     def test_grpc(self):
-        server = self.outside.start("nghttpd", "nghttpd", "--no-tls", "--echo-upload", "50051")
-        wait_for_listener(self.outside, server, 50051)
+        server = self.outside.start("nghttpd", "nghttpd", "--no-tls", "--echo-upload",
+                                    f"--address={ONE}", str(GRPC_PORT))
+        wait_for_listener(self.outside, server, GRPC_PORT)
         self.assertEqual("call", self.curl(self.outside, f"http://{WEIR}/shop.Orders/Get",
                                            "--http2-prior-knowledge", "--data", "call"))
 

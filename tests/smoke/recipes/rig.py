@@ -35,6 +35,7 @@ FILE, OUTPUT, ACCESS_LOG = "/etc/weir/dataplane.yaml", "/run/weir.out", "/var/lo
 WEIR, ONE, TWO = "10.2.0.1", "10.0.0.11", "10.0.0.12"
 VISITOR, OFFICE, CDN = "198.51.100.9", "192.0.2.7", "203.0.113.5"
 VISITORS = [f"198.51.100.{number}" for number in (7, 66, *range(100, 130))]
+GRPC_PORT = 50051
 SECONDS = 30 * PATIENCE
 SITE = "https://example.com"
 LOGIN = {"Authorization": "Basic " + base64.b64encode(b"ada:secret").decode()}
@@ -139,6 +140,8 @@ class RecipeTest(harness.SharedLabTest):
         cls.outside.address("eth1", "10.1.0.10/24", "10.1.0.11/24", "10.1.0.12/24")
         cls.outside.address("lo", ONE, TWO, VISITOR, OFFICE, CDN, *VISITORS)
         cls.outside.gateway(WEIR)
+        # gRPC's usual port is an ephemeral one, so a client in TIME-WAIT could hold it.
+        cls.outside.sysctl(f"net.ipv4.ip_local_reserved_ports={GRPC_PORT}")
         cls.terminal = machine(cls, "lb", cls.host)
         cls.terminal.expect("mount -t tmpfs tmpfs /srv && install -d -o weir /srv/assigned")
         cls.terminal.expect("rm -rf /var/log/weir && install -d -o weir /var/log/weir")
