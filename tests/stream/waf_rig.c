@@ -1,5 +1,6 @@
 #include "tests/stream/waf_rig.h"
 
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -53,18 +54,36 @@ void waf_serve(const char *body)
     content_respond(server, "200 OK");
 }
 
+// A failed assertion leaves the caller's frame while the thread may still run.
+static struct {
+    int fd;
+    const char *headers;
+    char *body;
+} post;
+
+// Has a thread of its own, because the sockets may not hold the body until the server reads it.
+static void *send_post(void *unused)
+{
+    dprintf(post.fd, POST "%sContent-Length: %zu\r\n\r\n%s", post.headers, strlen(post.body),
+            post.body);
+    return NULL;
+}
+
 void waf_expect_post(long status, const char *headers, const char *start, int padding,
                      const char *end)
 {
-    char *body;
-    int fd = rig_connect(&rig), size = asprintf(&body, "%s%.*d%s", start, padding, 0, end);
-    dprintf(fd, POST "%sContent-Length: %d\r\n\r\n%s", headers, size, body);
+    pthread_t client;
+    post.fd = rig_connect(&rig);
+    post.headers = headers;
+    assert_true(asprintf(&post.body, "%s%.*d%s", start, padding, 0, end) >= 0);
+    assert_int_equal(pthread_create(&client, NULL, send_post, NULL), 0);
     if (status == 200)
-        waf_serve(body);
-    assert_int_equal(content_read(fd), status);
+        waf_serve(post.body);
+    assert_int_equal(content_read(post.fd), status);
+    assert_int_equal(pthread_join(client, NULL), 0);
     waf_assert_no_request();
-    close(fd);
-    free(body);
+    close(post.fd);
+    free(post.body);
 }
 
 static uint32_t read_log(char *text, size_t capacity)

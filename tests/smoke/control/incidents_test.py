@@ -328,7 +328,9 @@ class Incidents(harness.LabTest):
         scene.test.assertEqual(set(), scene.alerts())
         hosts.write_text("", encoding="utf-8")
 
-    @incident("WeirNameUnresolved", "app.test does not resolve: A query failed: .*an error")
+    # c-ares 1.18 does not tell SERVFAIL from an unreachable name server.
+    @incident("WeirNameUnresolved",
+              "app.test does not resolve: A query failed: .*(an error|general failure)")
     def test_the_name_server_fails(scene):
         names = NameServer(scene.test, scene.here, itertools.repeat([HOST]))
         scene.start(at(f"app.test:{GOOD}"), under=with_resolv_conf(scene.lab))
