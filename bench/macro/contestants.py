@@ -71,12 +71,15 @@ def contestants(build, folder):
                    {"http": 18050}),
         Contestant("nginx", [peers.require("nginx", "stream"), "-c",
                              os.path.join(folder, "nginx.conf")],
-                   services(18020) | dict.fromkeys(("basic", "bcrypt", "forward"), 18071)),
+                   services(18020) | dict.fromkeys(("basic", "forward"), 18071)),
         Contestant("nginx", [peers.find("nginx"), "-c", os.path.join(folder, "site-nginx.conf")],
                    {"site": 18081}, "-site"),
-        # The fetched builds lack ModSecurity.
+        # The fetched builds lack ModSecurity, and conda-forge's also crypt(3).
         Contestant("nginx", [find_program("nginx"), "-c", os.path.join(folder, "waf-nginx.conf")],
                    {"waf": 18091}, "-waf"),
+        Contestant("nginx", [find_program("nginx"), "-c",
+                             os.path.join(folder, "bcrypt-nginx.conf")],
+                   {"bcrypt": 18073}, "-bcrypt"),
         Contestant("haproxy", [*peers.ONE_TICKET, peers.find("haproxy"), "-db", "-f",
                                os.path.join(folder, "haproxy.cfg")],
                    services(18030) | {"jwt": 18072}),
@@ -162,7 +165,8 @@ def fill_folder(folder, core):
     for name in ("weir.yaml", "weir-traced.yaml", "nginx.conf", "haproxy.cfg", "origin.conf",
                  "weir-auth.yaml", "crowd-weir.yaml", "crowd-nginx.conf", "crowd-haproxy.cfg",
                  "site-weir.yaml", "site-nginx.conf", "php-fpm.conf", "waf-weir.yaml",
-                 "waf-nginx.conf", "http3-weir.yaml", "http3-nginx.conf", "http3-haproxy.cfg"):
+                 "waf-nginx.conf", "http3-weir.yaml", "http3-nginx.conf", "http3-haproxy.cfg",
+                 "bcrypt-nginx.conf"):
         with open(os.path.join(here, name), encoding="utf-8") as file:
             text = file.read()
         for word, value in (("MODULES", MODULES), ("CORE", str(core)), ("GROUP", GROUP),
