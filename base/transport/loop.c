@@ -176,6 +176,7 @@ uint32_t transport_turn(struct transport *transport, uint64_t until_ns)
         wait_ns > DESCRIPTORS_RETRY_NS)
         wait_ns = DESCRIPTORS_RETRY_NS;
     transport_update_account(transport); // the budget may have changed
+    transport->has_grant = false;
     transport->calls_back = true;
     uint32_t happened = turn_ring(transport, wait_ns);
     transport->calls_back = false;

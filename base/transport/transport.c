@@ -70,6 +70,13 @@ uint32_t transport_descriptor_room(const struct transport *transport, enum descr
     return descriptors_room(&transport->descriptors, use);
 }
 
+bool transport_claim_descriptor(struct transport *transport)
+{
+    const bool has_grant = transport->has_grant;
+    transport->has_grant = false;
+    return has_grant || transport_descriptor_room(transport, DESCRIPTORS_ALL) > 0;
+}
+
 void transport_wake(struct transport *transport)
 {
     ring_wake(transport->ring);

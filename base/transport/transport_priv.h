@@ -41,6 +41,7 @@ struct transport {
     uint32_t reserved_clients;
     struct descriptor_account descriptors;
     TAILQ_HEAD(, descriptor_waiter) waiters[2]; // by their `is_bulk`
+    bool has_grant;                             // see transport_claim_descriptor()
     struct timer_wheel timers;
     uint64_t now_ns;
     uint32_t delay_ms;                   // the sum of all long turns; it wraps

@@ -80,8 +80,8 @@ unit_tests = [
   {'dir': 'base/ring', 'prefix': 'base_', 'deps': [ring_dep],
     'separate': ['ring']},
   {'dir': 'base/transport', 'prefix': 'transport_', 'deps': [transport_dep],
-    'shared': ['client_hello', 'gather', 'handshake_queue', 'listener', 'scratch', 'socket',
-      'socket_quiet', 'splice', 'tls']},
+    'shared': ['client_hello', 'descriptor_queue', 'gather', 'handshake_queue', 'listener',
+      'scratch', 'socket', 'socket_quiet', 'splice', 'tls']},
   {'dir': 'base/transport', 'prefix': 'transport_', 'deps': [transport_dep],
     'separate': ['socket_state'], 'link_args': ['-Wl,--wrap=malloc'], 'timeout': 120},
 

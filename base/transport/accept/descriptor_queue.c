@@ -55,15 +55,19 @@ static bool may_proceed(struct transport *transport, const struct descriptor_wai
         transport_descriptor_room(transport, DESCRIPTORS_WORK) > 0 ||
         (waiter->takes_idle && transport->idle_connections > 0 && !has_greedy_client(transport) &&
          transport_descriptor_room(transport, DESCRIPTORS_REUSE) > 0);
-    return descriptors_take_turn(DESCRIPTORS_WORK, has_room, since_ns, transport->now_ns);
+    transport->has_grant =
+        descriptors_take_turn(DESCRIPTORS_WORK, has_room, since_ns, transport->now_ns);
+    return transport->has_grant;
 }
 
 bool transport_await_descriptor(struct transport *transport, struct descriptor_waiter *waiter)
 {
     CHECK(waiter->since_ns == 0);
     if (has_greedy_client(transport) && !is_greedy(transport, waiter) &&
-        transport_descriptor_room(transport, DESCRIPTORS_ALL) > 0)
+        transport_descriptor_room(transport, DESCRIPTORS_ALL) > 0) {
+        transport->has_grant = true;
         return false;
+    }
     waiter->is_bulk = is_bulk(transport, waiter->cell);
     if (TAILQ_EMPTY(&transport->waiters[waiter->is_bulk])) {
         if (may_proceed(transport, waiter, transport->now_ns))

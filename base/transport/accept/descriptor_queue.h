@@ -28,6 +28,9 @@ bool transport_await_descriptor(struct transport *transport, struct descriptor_w
 void transport_cancel_waiter(struct transport *transport, struct descriptor_waiter *waiter);
 
 uint32_t transport_descriptor_room(const struct transport *transport, enum descriptor_use use);
+// Returns true if a descriptor may be opened now. Once the queue has let work pass, the next claim
+// of that turn succeeds, even if other threads have taken the room. The reserve has one for each.
+bool transport_claim_descriptor(struct transport *transport);
 // Counts descriptors other than those of connections.
 void transport_count_files(struct transport *transport, int change);
 // Marks a connection that will need no further descriptor, such as a side of a tunnel. Less room is

@@ -89,8 +89,7 @@ static void connected(struct ring_operation *operation, int32_t result, uint32_t
 static struct connection *open_socket(struct transport *transport, sa_family_t family)
 {
     errno = EMFILE;
-    const int fd =
-        transport_descriptor_room(transport, DESCRIPTORS_ALL) > 0 ? create_socket(family) : -1;
+    const int fd = transport_claim_descriptor(transport) ? create_socket(family) : -1;
     const int error = fd < 0 ? errno : 0;
     const bool is_short = fd < 0 && connection_fault_is_local(connection_fault_of(error));
     struct connection *connection = is_short ? NULL : socket_connection_create(transport, fd);

@@ -157,8 +157,7 @@ static void open_after_wait(struct descriptor_waiter *waiter)
 {
     struct file_reader *reader = CONTAINER_OF(waiter, struct file_reader, waiter);
     reader->busy = false;
-    if (!waiter->is_refused &&
-        transport_descriptor_room(reader->readers->transport, DESCRIPTORS_ALL) > 0)
+    if (!waiter->is_refused && transport_claim_descriptor(reader->readers->transport))
         schedule_opening(reader);
     else
         reader->done(reader->owner, -EMFILE);
