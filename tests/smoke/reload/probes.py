@@ -76,12 +76,12 @@ def responses(client):
     more = [each for pattern, requests in MORE.items() if re.search(pattern, client.case.path)
             for each in requests]
     requests = more or REQUESTS[:1] if client.case.is_packet else REQUESTS + more
-    path = client.config.get("stream", {}).get("access-log", {}).get("path")
-    skipped = path and len((log := pathlib.Path(path)).read_text())
     seen = [client.send(*request, source_port=index) for index, request in enumerate(requests)]
-    if path:
-        line = wait_until(lambda: re.search(r".*/alpha/missing.*", log.read_text()[skipped:]),
-                          10, "a line in the access log")
+    if path := client.config.get("stream", {}).get("access-log", {}).get("path"):
+        log = pathlib.Path(path)
+        # The other cases of the batch write to the same log.
+        own = re.compile(rf".*/alpha/missing.*case={client.case.name}&round=r{client.round}.*")
+        line = wait_until(lambda: own.search(log.read_text()), 10, "a line in the access log")
         seen.append(re.sub(r"[\d.]+", "", VOLATILE.sub("", line[0])))
     return seen
 
