@@ -1,6 +1,10 @@
 # The system's own: tests may use nothing but its standard library.
 python = find_program('/usr/bin/python3', 'python3')
 
+# Every program with cmocka checks its calls of close(), and those of the product.
+cmocka_dep = declare_dependency(link_with: static_library('double_close', 'double_close.c'),
+  link_args: '-Wl,--wrap=close', dependencies: cmocka_dep)
+
 # The test files of a directory share a program: see runner.h. Optimizing them takes longer than
 # running them.
 runner_dep = declare_dependency(

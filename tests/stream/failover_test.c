@@ -253,7 +253,6 @@ static void only_max_connections_limits_tcp_connections(void **state)
     struct call first = call_begin(&rig, "x"), second = call_begin(&rig, "x");
     int third = rig_connect(&rig);
     rig_hear_end(third);
-    close(third);
     call_close(first);
     call_close(second);
     rig_close(&rig);

@@ -129,8 +129,8 @@ static void close_session(const struct stream_rig *rig, struct call session, boo
     } else {
         rig_settle(rig);
         rig_relay(session.client, session.server, "query");
+        call_close(session);
     }
-    call_close(session);
 }
 
 // Every session begins under an older configuration, which has no `reset-connections`.

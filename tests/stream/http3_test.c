@@ -298,7 +298,6 @@ static void either_side_can_break_off(void **state)
     server = expect_get();
     quic_close(&client);
     rig_hear_end(server);
-    close(server);
 }
 
 static void stop_sending_alone_ends_a_request(void **state)

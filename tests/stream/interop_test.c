@@ -45,7 +45,6 @@ static void travel(const struct stream_rig *rig, const struct trip *trip, bool b
     shutdown(server, SHUT_WR);
     close(client);
     rig_hear_end(server);
-    close(server);
 }
 
 static void travel_all(const struct trip *trips, size_t count)
@@ -167,7 +166,6 @@ static void expect_no_reuse(const char *answer)
     rig_hear(client, CHUNKED "0\r\n\r\n");
     rig_hear_end(server);
     close(client);
-    close(server);
     rig_close(&rig);
 }
 
@@ -251,7 +249,6 @@ static void a_route_denies_connections_without_http(void **state)
     int allowed = rig_request(&rig, "PROXY TCP6 ::ffff:192.0.2.1 ::2 1000 80\r\nsecond");
     int server = rig_accept(&rig, NULL);
     rig_hear(server, "second");
-    close(denied);
     close(allowed);
     close(server);
     rig_close(&rig);

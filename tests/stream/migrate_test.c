@@ -154,7 +154,7 @@ static void a_response_keeps_its_timeout(void **state)
     rig_relay(work.server, work.client, CHUNK);
     rig_outlast_ms(&rig, 25000);
     rig_hear_end(work.client);
-    end(work);
+    close(work.server);
 }
 
 static void a_compressed_and_buffered_response_migrates(void **state)
@@ -289,7 +289,7 @@ static void a_migrated_tunnel_is_reset_when_its_server_goes(void **state)
     settings.backend = OTHER "reset-connections: down-or-removed,";
     reload(settings);
     rig_hear_end(work.client);
-    end(work);
+    close(work.server);
 }
 
 int main(void)

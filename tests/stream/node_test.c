@@ -115,7 +115,6 @@ static void respond(int server, const char *response)
 {
     rig_say(server, response);
     rig_hear_end(server);
-    close(server);
 }
 
 static long status_of(int client)
@@ -521,7 +520,6 @@ static void a_queued_sender_that_closes_keeps_its_data(void **state)
     server = rig_accept(&rig, NULL);
     rig_hear(server, "line");
     rig_hear_end(server);
-    close(server);
 }
 
 static void a_queued_connection_leaves_at_a_reset_or_as_configured(void **state)
@@ -650,7 +648,6 @@ static void a_limit_of_one_opens_one_connection(void **state)
     configure(*state);
     rig_clock_skip_ms(2000);
     rig_hear_end(second);
-    close(second);
     close(server);
 }
 
@@ -673,7 +670,7 @@ static void a_new_limit_closes_the_connections_above_it(void **state)
         rig_hear_end(servers[i]);
     rig_outlast_ms(&rig, 300);
     assert_int_equal(rig_count(&rig, STREAM_SERVER_IDLE, LEDGER_SERVER), 2);
-    for (uint32_t i = 0; i < 6; i++)
+    for (uint32_t i = 4; i < 6; i++)
         close(servers[i]);
     rig_outlast_ms(&rig, 300); // also a shared connection closes when its server does
     RIG_AWAIT(rig_count(&rig, STREAM_SERVER_IDLE, LEDGER_SERVER) == 0);

@@ -318,7 +318,6 @@ static void a_tcp_listener_limits_connections(void **unused)
         int refused = rig_connect(&rig);
         rig_hear_end(refused);
         rig_relay(client, server, "hello");
-        close(refused);
         close(client);
         close(server);
         await_remaining("::", 1);

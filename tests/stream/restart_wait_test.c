@@ -164,7 +164,6 @@ static void a_relay_outlasts_a_restart(void **state)
     stop_server(0);
     client = hold("");
     rig_hear_end(await(client, 1100));
-    close(client);
 }
 
 static void a_dead_backend_fails_at_once_until_it_accepts_again(void **state)

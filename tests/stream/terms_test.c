@@ -109,7 +109,6 @@ static void a_connection_follows_its_listener_to_another_address(void **state)
     rig_hear_end(client);
     rig_say(other, GET);
     expect_response(other, "304", false);
-    close(client);
     close(other);
 }
 
@@ -127,7 +126,8 @@ static void a_client_that_has_sent_nothing_survives_the_move(void **state)
     client = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (connect(client, (struct sockaddr *)&address, sizeof(address)) == 0)
         rig_hear_end(client);
-    close(client);
+    else
+        close(client);
 }
 
 static void a_more_specific_listener_takes_only_the_connections_to_its_address(void **state)
@@ -178,8 +178,8 @@ static void a_removed_listener_serves_only_requests_that_were_on_their_way(void 
     rig_hear_end(idle);
     rig_say(slow, "Host: h\r\n\r\n");
     expect_response(slow, "421", true);
-    for (const int *fd = (int[]){prompt, idle, slow, -1}; *fd >= 0; fd++)
-        close(*fd);
+    close(prompt);
+    close(slow);
     RIG_AWAIT(old->workers == 0);
 }
 
@@ -207,7 +207,6 @@ static void a_connection_that_would_not_be_admitted_starts_no_request(void **sta
         rig_hear_end(idle);
         rig_say(busy, "Host: h\r\n\r\n");
         expect_response(busy, "421", true);
-        close(idle);
         close(busy);
     }
 }
@@ -219,7 +218,6 @@ static void a_proxy_header_is_not_believed_after_its_sender_was_removed(void **s
     RIG_AWAIT(open_connections() == 1);
     configure((struct settings){0});
     rig_hear_end(client);
-    close(client);
 }
 
 // The access rule names the address in the header, which is not that of the socket.
@@ -254,7 +252,7 @@ static void a_tunnel_drains_as_in_an_upgrade(void **state)
     rig_outlast_ms(&rig, 2000);
     rig_hear_end(second);
     rig_relay(first, first_server, "d");
-    for (const int *fd = (int[]){first, first_server, second, second_server, -1}; *fd >= 0; fd++)
+    for (const int *fd = (int[]){first, first_server, second_server, -1}; *fd >= 0; fd++)
         close(*fd);
 }
 
