@@ -140,7 +140,7 @@ gate = {
   'stream/memory_use': [20, 'base/config base/os dataplane/cache dataplane/stream/compress dataplane/stream/observe'],
   'stream/privileges': [20, 'dataplane/daemon/privilege base/monitor controlplane/daemon/privileges.c'],
   'stream/rate_limit': [10, 'dataplane/stream/filter/rate_limit dataplane/limit'],
-  'stream/scarcity': [40, 'base/os base/ring base/transport controlplane/api dataplane/stream/upstream dataplane/stream/files'],
+  'stream/scarcity': [50, 'base/os base/ring base/transport controlplane/api dataplane/stream/upstream dataplane/stream/files'],
   'stream/fairness': [50, 'base/transport dataplane/stream/proxy dataplane/stream/exchange'],
   'stream/reroute': [10, 'dataplane/stream/exchange dataplane/stream/route'],
   'stream/restart_wait': [10, 'dataplane/stream/upstream'],

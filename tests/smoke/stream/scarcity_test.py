@@ -83,6 +83,14 @@ class Descriptors(harness.LabTest):
     def test_64_workers_share_the_budget(self):
         self.serve_a_crowd(64, 1024)
 
+    def test_waiting_clients_survive_an_upgrade_of_64_workers(self):
+        self.start(64, 1024)
+        _, waiting = self.crowd(768)
+        self.scene.config["stream"]["drain-timeout"] = "1s"
+        self.plane.reload(self.scene.config)
+        harness.upgrade(self, self.plane)
+        self.assertEqual({200}, set(map(status_of, waiting)))
+
     def test_one_of_64_workers_may_take_most_of_the_budget(self):
         self.start(64, 1024)
         self.scene.here.start("h2load", "h2load", "-n100", "-m100", f"http://{HOST}:{PLAIN}/hang")

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 
+#include "base/transport/accept/room.h"
 #include "base/transport/transport.h"
 #include "tests/test.h"
 
@@ -64,6 +65,20 @@ static void so_does_work_that_has_waited(void **unused)
     expect_no_socket();
 }
 
+static void so_does_work_that_passes_the_queue_of_a_greedy_client(void **unused)
+{
+    struct descriptor_waiter earlier = {0}, waiter = {0};
+    take_all_room();
+    assert_true(transport_await_descriptor(transport, &earlier));
+    descriptor_account_set(&others, 0, 0);
+    transport_set_greedy(transport, RESOURCE_DESCRIPTORS, 100);
+    assert_false(transport_await_descriptor(transport, &waiter));
+    open_after_the_others(&waiter);
+    assert_non_null(opened);
+    expect_no_socket();
+    transport_cancel_waiter(transport, &earlier);
+}
+
 static void an_unused_grant_ends_with_its_turn(void **unused)
 {
     struct descriptor_waiter waiter = {0};
@@ -80,6 +95,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(work_that_passed_gets_one_descriptor_although_the_room_has_gone),
         TEST(so_does_work_that_has_waited),
+        TEST(so_does_work_that_passes_the_queue_of_a_greedy_client),
         TEST(an_unused_grant_ends_with_its_turn),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
