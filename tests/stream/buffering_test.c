@@ -106,7 +106,7 @@ static void large_bodies_wait_in_files(void **unused)
     expect_message(&sender, server);
     content_await(STREAM_TEMP_BYTES, 0, 0);
     start_sending(&sender, server, OK "Connection: close\r\n", LARGE_SIZE);
-    rig_hear_end(dup(server)); // closes the copy, because the thread is not joined yet
+    rig_await_end(server); // the thread that uses it is not joined yet
     assert_true(content_count(STREAM_TEMP_BYTES, 0) > LARGE_SIZE / 2);
     expect_message(&sender, client);
     close(server);
@@ -207,7 +207,7 @@ static void a_limited_response_does_not_hold_its_server(void **unused)
     int client = rig_request(&rig, GET);
     int server = content_accept();
     start_sending(&sender, server, OK "Connection: close\r\n", 2U << 20);
-    rig_hear_end(dup(server));
+    rig_await_end(server);
     assert_int_equal(pthread_join(sender.thread, NULL), 0);
     close(server);
     free(sender.body);

@@ -92,7 +92,7 @@ static void the_cgi_header_becomes_an_http_one(void **state)
         else
             assert_string_equal(received.body, "ok");
         assert_string_equal(content_header("Status"), "");
-        rig_hear_end(dup(server));
+        rig_await_end(server);
         end();
     }
 }
@@ -112,7 +112,7 @@ static void only_the_last_record_completes_a_response(void **state)
             rig_hear(client, "0\r\n\r\n");
         } else {
             shutdown(server, SHUT_WR);
-            rig_hear_end(dup(client));
+            rig_await_end(client);
         }
         end();
     }
@@ -121,7 +121,7 @@ static void only_the_last_record_completes_a_response(void **state)
     assert_int_equal(content_read_head(client), 200);
     rig_hear(client, "ok");
     reply("", true);
-    rig_hear_end(dup(client));
+    rig_await_end(client);
     end();
 }
 
@@ -135,7 +135,7 @@ static void a_connection_is_reused_only_after_the_last_record(void **state)
     rig_hear_some(server);
     reply("Status: 204\n\n", false);
     assert_int_equal(content_read(client), 204);
-    rig_hear_end(dup(server));
+    rig_await_end(server);
     end();
 }
 

@@ -165,7 +165,7 @@ static void trailers_cannot_end_a_body_of_known_length(void **unused)
     peer_send_headers(&server, stream, 0, RESPONSE "content-length: 9\n");
     assert_int_equal(content_read_head(client), 200);
     peer_send_number(&server, RST_STREAM, stream, NGHTTP2_CANCEL);
-    rig_hear_end(dup(client));
+    rig_await_end(client);
 }
 
 static void no_server_is_blamed_for_the_clients_deadline(void **unused)

@@ -270,7 +270,7 @@ static void a_response_that_ends_wrongly_is_cut_off(void **unused)
             peer_send_headers(server, 1, rows[i].flags, rows[i].trailers);
         else
             peer_send_text(server, 1, rows[i].flags, "");
-        rig_hear_end(dup(client));
+        rig_await_end(client);
         content_await(STREAM_REFUSALS, REFUSAL_SERVER_GONE, i + 1);
     }
 }

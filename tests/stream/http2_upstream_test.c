@@ -52,7 +52,7 @@ static void hang_up(int fd)
 
 static void expect_end(int fd)
 {
-    rig_hear_end(dup(fd));
+    rig_await_end(fd);
 }
 
 // Returns the code of the last GOAWAY before the end of the connection, or -1.

@@ -489,7 +489,7 @@ static void a_relay_ends_with_a_dead_peer_and_outlasts_a_slow_one(void **unused)
     rig_say(dead_server, "news");
     for (int i = 0; i < 400 && !rig_is_readable(dead_server, 100); i++)
         rig_outlast_ms(&rig, 500);
-    rig_hear_end(dup(dead_server));
+    rig_await_end(dead_server);
     rig_outlast_ms(&rig, 60000);
     rig_relay(slow, slow_server, "still here");
 }

@@ -228,7 +228,7 @@ static void a_client_keeps_four_pinned_connections(void **unused)
         rig_say(servers[i], OK);
         assert_int_equal(content_read(client), 200);
     }
-    rig_hear_end(dup(servers[0]));
+    rig_await_end(servers[0]);
     assert_true(rig_is_silent(servers[1]));
 }
 

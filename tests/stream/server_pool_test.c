@@ -119,7 +119,7 @@ static void a_connection_that_is_busy_during_a_reload_is_reused(void **unused)
     call_close(call);
     configure("address: %/web", "", "{name: b, address: %/b}");
     call_respond(slow, OK_EMPTY);
-    rig_hear_end(dup(slow.server));
+    rig_await_end(slow.server);
     call_close(slow);
 }
 
@@ -127,7 +127,7 @@ static void max_idle_caps_them(void **unused)
 {
     configure("address: %/web", "max-idle: 140", "{name: a, address: %/a}");
     run_peak();
-    rig_hear_end(dup(calls[PEAK - 1].server));
+    rig_await_end(calls[PEAK - 1].server);
     await_idle(140);
     end_peak();
 }

@@ -481,7 +481,7 @@ void rig_hear_some(int fd)
     assert_true(recv(fd, bytes, sizeof(bytes), 0) > 0);
 }
 
-void rig_hear_end_at(int fd, const char *file, int line)
+void rig_await_end_at(int fd, const char *file, int line)
 {
     char heard[256];
     if (!rig_is_readable(fd, RIG_PATIENCE_MS))
@@ -489,6 +489,11 @@ void rig_hear_end_at(int fd, const char *file, int line)
     ssize_t got = recv(fd, heard, sizeof(heard) - 1, 0);
     if (got > 0)
         fail_msg("%s:%d: heard %.*s instead of the end", file, line, (int)got, heard);
+}
+
+void rig_hear_end_at(int fd, const char *file, int line)
+{
+    rig_await_end_at(fd, file, line);
     close(fd);
 }
 

@@ -85,7 +85,9 @@ void rig_hear_at(int fd, const char *text, const char *file, int line);
 void rig_relay_at(int from, int to, const char *text, const char *file, int line);
 
 // Fails the test unless the other side finishes, or breaks off, and says nothing more.
-// Closes `fd`.
+#define rig_await_end(fd) rig_await_end_at(fd, __FILE__, __LINE__)
+void rig_await_end_at(int fd, const char *file, int line);
+// The same, and then closes `fd`.
 #define rig_hear_end(fd) rig_hear_end_at(fd, __FILE__, __LINE__)
 void rig_hear_end_at(int fd, const char *file, int line);
 
