@@ -134,10 +134,13 @@ waf_failures = executable('waf_failures_stream_test', 'waf_failures_test.c',
   link_args: ['-Wl,--wrap=buffers_allocate,--wrap=expressions_scan,--wrap=fcntl64',
     '-Wl,--wrap=helper_job_submit,--wrap=madvise,--wrap=waf_scratch_create',
     '-Wl,--wrap=hs_compile_multi,--wrap=waf_rules_are_compiling'])
+cache_races = executable('cache_races_stream_test', 'cache_races_test.c', 'cache_body.c',
+  'cache_trace.c', dependencies: stream_rig_dep, link_args: '-Wl,--wrap=cache_slice_hold_secure')
 # The failure matrix runs in simulated time, in one thread.
 outage = executable('outage_stream_test', 'outage_test.c', 'outage.c',
   dependencies: [proxy_dep, cmocka_dep])
 foreach name, row : {
+  'cache_races': [{'program': cache_races}, 'dataplane/stream/cache dataplane/cache'],
   'outage': [{'program': outage, 'suite': ['unit', 'stream']}, 'dataplane/stream/upstream dataplane/resilience'],
   'waf_failures': [{'program': waf_failures}, 'dataplane/stream/filter/waf'],
 }

@@ -469,6 +469,17 @@ static enum cache_use without_futile_refresh(const struct cache_client *client,
     return use == CACHE_USE_STALE ? CACHE_USE_EXPIRED : CACHE_USE_FRESH;
 }
 
+// Returns true if the gap cannot be fetched. `size` is the object's from before the gap was found.
+// If that is unknown, the gap has no end, and another worker may have completed the body since.
+static bool gives_up_gap(struct cache_client *client, struct cache_object *object, uint64_t size)
+{
+    if (size != CACHE_SIZE_UNKNOWN && slices_can_be_fetched(object))
+        return false;
+    if (cache_object_size(object) == size)
+        cache_object_remove(client->worker->thread, object);
+    return true;
+}
+
 // Acts on one lookup. Returns false if it must be repeated.
 static bool use_lookup(struct cache_client *client, struct lookup *lookup)
 {
@@ -493,16 +504,15 @@ static bool use_lookup(struct cache_client *client, struct lookup *lookup)
             return true;
         }
         use = without_futile_refresh(client, lookup, use, moment.now_ms);
+        const uint64_t size = cache_object_size(object);
         lookup->has_bytes = serve_plan(client, object, stored);
         lookup->has_gap = cache_object_slices_id(object) && slices_find_gap(client, &lookup->gap);
         if (client->reply.is_multipart && has_costly_gaps(lookup)) {
             bypass(client, CACHE_REASON_RANGE_AHEAD);
             return true;
         }
-        if (lookup->has_gap && !slices_can_be_fetched(object)) {
-            cache_object_remove(client->worker->thread, lookup->stored);
+        if (lookup->has_gap && gives_up_gap(client, lookup->stored, size))
             return false;
-        }
         lookup->has_bytes &= !lookup->has_gap;
         if (lookup->has_bytes && use <= CACHE_USE_STALE)
             return serve_usable(client, lookup, use);
