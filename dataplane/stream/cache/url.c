@@ -12,8 +12,9 @@
 _Static_assert((3 * PURGE_TEXT_MAX) + (2 * AUTHORITY_SIZE) < HTTP_HEAD_SIZE_MAX,
                "a URL fits in a head with every byte escaped");
 
-// Writes the value of the Host header, and sets the URL's port.
-static void write_authority(struct cache_url *url, struct span authority,
+// Writes the value of the Host header, and sets the URL's port. Returns false if the host is not
+// one word: the conversion of an internationalized name decodes escapes, such as those of CR LF.
+static bool write_authority(struct cache_url *url, struct span authority,
                             char out[static AUTHORITY_SIZE])
 {
     char host[AUTHORITY_SIZE];
@@ -33,6 +34,10 @@ static void write_authority(struct cache_url *url, struct span authority,
     size_t size = is_ascii ? (size_t)snprintf(out, AUTHORITY_SIZE, "%s", host)
                            : route_host_of_rule(host, out);
     snprintf(out + size, AUTHORITY_SIZE - size, "%s%.6s", port ? ":" : "", port ? port : "");
+    size_t visible = 0;
+    while (visible < size && (uint8_t)out[visible] > ' ')
+        visible++;
+    return size > 0 && visible == size;
 }
 
 static size_t write_head(struct cache_url *url, struct span target, const char *authority)
@@ -60,7 +65,9 @@ bool cache_url_init(struct cache_url *url, const struct url_parts *parts, bool h
     url->https = https;
     url->any_host = parts->authority.size == 0;
     char authority[AUTHORITY_SIZE];
-    write_authority(url, url->any_host ? span_of_string(ANY_HOST) : parts->authority, authority);
+    const struct span given = url->any_host ? span_of_string(ANY_HOST) : parts->authority;
+    if (!write_authority(url, given, authority))
+        return false;
     size_t size = write_head(url, parts->target, authority);
     struct http_parser parser;
     http_parser_init(&parser, HTTP_REQUEST, &limits);

@@ -146,7 +146,8 @@ routes:
         self.assertEqual(before["page"], body)
         self.assertIn("fwd-status=304", status)
         self.assert_fails(node, 2, "neither a scheme nor a path", "cache", "purge", "everything")
-        self.assert_fails(node, 1, "cannot be in the cache", "cache", "purge", "http://a,b/")
+        for url in "http://a,b/", "http://a.test%0d%0ax%3a.bücher.test/page":
+            self.assert_fails(node, 1, "cannot be in the cache", "cache", "purge", url)
 
     def test_show_top_and_explain(self):
         node = self.configure(self.a, """
