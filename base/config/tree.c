@@ -332,11 +332,14 @@ static struct event_facts facts_of(struct fy_event *event)
     return facts;
 }
 
-// The byte that a mark stands at. Marks come in the order of the text.
+// The byte that a mark stands at. Marks come in the order of the text, except in `[key: value]`.
+// That map's mark is at its colon, and its key is on the same line.
 static uint32_t find_byte(struct builder *builder, const struct fy_mark *mark)
 {
     struct cursor_in_text cursor = builder->cursor;
     const uint8_t *data = cursor.text.data;
+    while (cursor.at > 0 && cursor.line == mark->line && cursor.column > mark->column)
+        cursor.column -= (data[--cursor.at] & 0xc0) != 0x80;
     while (
         cursor.at < cursor.text.size &&
         (cursor.line < mark->line || (cursor.line == mark->line && cursor.column < mark->column))) {

@@ -70,6 +70,9 @@ static void masks_only_the_secrets_and_restores_them(void **state)
     char *masked = config_mask(span_of_string("node: {hash-seed: 1,4711}"));
     assert_string_equal(masked, "node: {hash-seed: " MASK "," MASK "}");
     free(masked);
+    masked = config_mask(span_of_string("node: {hash-seed: [47\u00e411: a, '47': b]}"));
+    assert_string_equal(masked, "node: {hash-seed: [" MASK ": " MASK ", " QUOTED ": " MASK "]}");
+    free(masked);
 }
 
 static void a_mask_stands_only_for_the_secret_at_its_path(void **state)
