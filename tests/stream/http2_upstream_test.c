@@ -50,11 +50,6 @@ static void hang_up(int fd)
     assert_int_equal(shutdown(fd, SHUT_RDWR), 0);
 }
 
-static void expect_end(int fd)
-{
-    rig_await_end(fd);
-}
-
 // Returns the code of the last GOAWAY before the end of the connection, or -1.
 static int expect_close(struct peer *server)
 {
@@ -364,7 +359,7 @@ static void cancellation_passes_in_both_directions(void **unused)
     peer_send_headers(server, 3, 0, ":status: 200\n");
     assert_int_equal(content_read_head(client), 200);
     peer_send_number(server, RST_STREAM, 3, NGHTTP2_NO_ERROR);
-    expect_end(client);
+    rig_await_end(client);
     // RFC 9113 section 8.1: after a complete response, it only stops the upload.
     client = request(CHUNKED);
     peer_expect_headers(server, 5, false, "");
@@ -449,7 +444,7 @@ static void a_body_never_exceeds_its_framing(void **unused)
         peer_send_goaway(server, 1, NGHTTP2_NO_ERROR);
         expect_close(server);
         shutdown(client, SHUT_WR);
-        expect_end(client);
+        rig_await_end(client);
     }
 }
 
@@ -650,7 +645,7 @@ static void websocket_uses_extended_connect(void **unused)
     peer_expect_text(server, 1, true, "bye");
     peer_send_text(server, 1, END_STREAM, "done");
     rig_hear(client, "done");
-    expect_end(client);
+    rig_await_end(client);
     await_count(STREAM_SERVER_IDLE, 1);
 }
 
@@ -677,7 +672,7 @@ static void connect_opens_a_tunnel_on_a_stream(void **unused)
     rig_say(client, "ping");
     peer_expect_text(server, 1, false, "ping");
     peer_send_number(server, RST_STREAM, 1, NGHTTP2_CONNECT_ERROR);
-    expect_end(client);
+    rig_await_end(client);
 }
 
 static void the_cache_and_a_mirror_use_http2(void **unused)
