@@ -510,6 +510,23 @@ static void set_root(struct builder *builder, struct tree_node *node)
     }
 }
 
+static bool begins_with(const struct builder *builder, const struct tree_node *node, char c)
+{
+    return node->start < builder->cursor.text.size && builder->cursor.text.data[node->start] == c;
+}
+
+// libfyaml puts the map of `[key: value]` at its colon, so only the key shows where it begins.
+static void take_first_key(const struct builder *builder, const struct tree_node *key)
+{
+    struct tree_node *map = builder->open[builder->depth - 1].node;
+    const struct tree_node *around = builder->open[builder->depth - 2].node;
+    map->is_pair = begins_with(builder, around, '[') && !begins_with(builder, map, '{');
+    if (map->is_pair && key->end > 0 && key->outer_start < map->start) {
+        map->column = key->column;
+        map->start = map->outer_start = key->outer_start;
+    }
+}
+
 // Hangs a node under what is open. A map takes key and value by turns.
 static void attach(struct builder *builder, struct tree_node *node)
 {
@@ -524,6 +541,8 @@ static void attach(struct builder *builder, struct tree_node *node)
                 refuse(builder, node, "a key must be a single value", "write `key: value`");
             builder->stopped = true;
         }
+        if (open->node->count == 0 && builder->depth > 1)
+            take_first_key(builder, node);
         open->key = node;
         return;
     }

@@ -32,6 +32,7 @@ struct tree_node {
     bool is_merge_key; // TREE_TEXT: `<<` without quotes
     bool is_alias;     // the position is the alias's, the children are those of `anchor`
     bool is_merged;    // an entry that its map has from a merge key; written elsewhere
+    bool is_pair;      // TREE_MAP: an item without braces in a list in brackets, `[key: value]`
     uint32_t line;     // from 1
     uint32_t column;
     // Bytes of the file, quotes and brackets included. A list or map without brackets ends where it

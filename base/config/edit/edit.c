@@ -24,7 +24,7 @@ struct editor {
     struct cut {
         size_t from, to;
         const char *text;
-    } cuts[2]; // in the order of the text
+    } cuts[3]; // in the order of the text
     uint32_t cut_count;
     bool hides_merged; // a deletion leaves a null, which overrides the value from a merge key
     bool deletes;
@@ -195,6 +195,13 @@ static void insert(struct editor *editor, const struct tree_node *into, write_fu
 {
     struct span text = editor->text;
     into = tree_as_written(into);
+    if (into->is_pair) { // a second entry needs braces
+        const size_t end = edit_end_of(text, into);
+        cut(editor, into->start, into->start, "{");
+        cut(editor, end, end, written(editor, write, ", ", at, value));
+        cut(editor, end, end, "}");
+        return;
+    }
     if (is_in_brackets(into)) {
         size_t where = into->last ? edit_end_of(text, into->last) : into->start + 1;
         cut(editor, where, where, written(editor, write, into->last ? ", " : "", at, value));

@@ -101,6 +101,19 @@ static void edits_texts_of_every_form(void **state)
          "nodes:\n  a: {}\n  b: {log: {path: /x}}\n"},
         {"nodes: {a: {}, b: {}}", "nodes.a", NULL, "nodes: {b: {}}"},
         {"nodes: {a.b: {node: {}}}", "nodes.a.b.node.name", "x", "nodes: {a.b: {node: {name: x}}}"},
+        {"pools: [name: a, name: b]", "pools.a.name", "c", "pools: [name: c, name: b]"},
+        {"pools: [name: a, 'name': b]", "pools.b.balancer", "maglev",
+         "pools: [name: a, {'name': b, balancer: maglev}]"},
+        {"pools: [{name: a}, name: b]", "pools.a", NULL, "pools: [name: b]"},
+        {"pools: [&k name: a, {name: b}]", "pools.a", NULL, "pools: [{name: b}]"},
+        {"pools: [? name : a]", "pools.a.balancer", "maglev",
+         "pools: [{? name : a, balancer: maglev}]"},
+        {"pools: [{name: p, members: [address: 10.0.0.1]}]", "pools.p.members.10.0.0.1.address",
+         "10.0.0.2", "pools: [{name: p, members: [{address: 10.0.0.2, name: \"10.0.0.1\"}]}]"},
+        {"pools: [{name: p, members: [address: 10.0.0.1, 10.0.0.2]}]", "pools.p.members.10.0.0.1",
+         NULL, "pools: [{name: p, members: [10.0.0.2]}]"},
+        {"pools:\n- []\n- &k 'name': a\n", "pools.a.balancer", "maglev",
+         "pools:\n- []\n- &k 'name': a\n  balancer: maglev\n"},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         char *after = edited_text(cases[i].before, cases[i].path, cases[i].value);
