@@ -1,14 +1,16 @@
-// A wrong wall clock deletes nothing early, and keeps nothing for ever.
+// A wrong wall clock deletes nothing early, and keeps nothing for ever. After a long stop,
+// producers have time to return.
 #include "base/os/clock.h"
 #include "storage/log/maintenance/cleaner.h"
 #include "tests/storage/broker_rig.h"
 #include "tests/test.h"
 
-#define HOUR  INT64_C(3600000)
-#define DAY   (24 * HOUR)
-#define YEAR  (365 * DAY)
-#define TODAY (57 * YEAR)
-#define LIMIT (7 * DAY)
+#define MINUTE INT64_C(60000)
+#define HOUR   (60 * MINUTE)
+#define DAY    (24 * HOUR)
+#define YEAR   (365 * DAY)
+#define TODAY  (57 * YEAR)
+#define LIMIT  (7 * DAY)
 
 static struct small_log subject;
 static int64_t wall_ms, monotonic_ms;
@@ -162,20 +164,25 @@ static void compaction_does_not_count_a_jump(void **state)
     }
 }
 
-static int64_t producer_id(struct broker_rig *rig)
+static int64_t producer_id(struct broker_rig *rig, const char *name)
 {
     const struct kafka_init_producer_id_response *response =
-        ASK(INIT_PRODUCER_ID, init_producer_id, 4, span_of_string("id"), 1000, -1, -1);
+        ASK(INIT_PRODUCER_ID, init_producer_id, 4, span_of_string(name), 1000, -1, -1);
     assert_int_equal(response->error_code, KAFKA_ERROR_NONE);
     return response->producer_id;
+}
+
+static void run_broker(struct broker_rig *rig, int64_t duration_ms)
+{
+    rig->now_ns += (uint64_t)duration_ms * NANOSECONDS_PER_MILLISECOND;
+    timer_wheel_advance(&rig->timers, rig->now_ns, NULL);
+    small_log_settle(&rig->log);
 }
 
 static int64_t offset_after(struct broker_rig *rig, int64_t duration_ms)
 {
     const int32_t index = 0;
-    rig->now_ns += (uint64_t)duration_ms * NANOSECONDS_PER_MILLISECOND;
-    timer_wheel_advance(&rig->timers, rig->now_ns, NULL);
-    small_log_settle(&rig->log);
+    run_broker(rig, duration_ms);
     return ASK(OFFSET_FETCH, offset_fetch, 7, span_of_string("g"),
                .topics = ONE(offset_fetch_request_topic, span_of_string("t"), {&index, 1}))
         ->PARTITION->committed_offset;
@@ -184,7 +191,7 @@ static int64_t offset_after(struct broker_rig *rig, int64_t duration_ms)
 static void a_jump_expires_no_offset_and_no_transactional_id(void **state)
 {
     struct broker_rig *rig = *state;
-    const int64_t id = producer_id(rig);
+    const int64_t id = producer_id(rig, "id");
     ASK(OFFSET_COMMIT, offset_commit, 5, span_of_string("g"), -1, .member_id = span_of_string(""),
         .topics = ONE(offset_commit_topic, span_of_string("t"),
                       ONE(offset_commit_partition, .committed_offset = 5)));
@@ -194,10 +201,23 @@ static void a_jump_expires_no_offset_and_no_transactional_id(void **state)
     store_stop(rig->log.store);
     rig_restart(rig);
     assert_int_equal(offset_after(rig, 6 * DAY), 5);
-    assert_int_equal(producer_id(rig), id);
+    assert_int_equal(producer_id(rig, "id"), id);
     cleaner_follow_clock(rig->log.store->cleaner, RIG_NOW_MS + YEAR + 14 * DAY, 0);
     assert_int_equal(offset_after(rig, 8 * DAY), -1);
-    assert_int_not_equal(producer_id(rig), id);
+    assert_int_not_equal(producer_id(rig, "id"), id);
+}
+
+static void producers_have_an_hour_to_return_after_a_long_stop(void **state)
+{
+    struct broker_rig *rig = *state;
+    const int64_t early = producer_id(rig, "early"), late = producer_id(rig, "late");
+    rig->start_ms += 8 * DAY;
+    rig_restart(rig);
+    run_broker(rig, 59 * MINUTE);
+    assert_int_equal(producer_id(rig, "early"), early);
+    run_broker(rig, 2 * MINUTE);
+    assert_int_equal(producer_id(rig, "early"), early);
+    assert_int_not_equal(producer_id(rig, "late"), late);
 }
 
 int main(void)
@@ -207,6 +227,8 @@ int main(void)
         cmocka_unit_test(compaction_does_not_count_a_jump),
         cmocka_unit_test_setup_teardown(a_jump_expires_no_offset_and_no_transactional_id, rig_setup,
                                         rig_teardown),
+        cmocka_unit_test_setup_teardown(producers_have_an_hour_to_return_after_a_long_stop,
+                                        rig_setup, rig_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,6 +12,10 @@
 #define ID_EXPIRY_MS   (7ll * 24 * 3600 * 1000) // Kafka's transactional.id.expiration.ms
 #define MAX_TIMEOUT_MS (15 * 60 * 1000)         // the default of Kafka's transaction.max.timeout.ms
 
+// A stop counts as idle time, so producers get this long to return after it. Kafka's first search
+// for idle ids comes as late.
+#define RETURN_NS (3600ull * NANOSECONDS_PER_SECOND)
+
 #define BATCH_SIZE_CAP (1u << 20) // bytes of a transaction's record
 #define OBSOLETE_BATCH 1024u      // tombstones of ranges in one sweep
 #define EXPIRY_BATCH   256u       // ids in one sweep
@@ -523,6 +527,14 @@ static bool expire_oldest(struct transactions *transactions, int64_t idle_since_
     return true;
 }
 
+static void expire_idle(struct transactions *transactions, int64_t now_ms)
+{
+    now_ms = (int64_t)cleaner_aging_time_ms(transactions->store->cleaner, (uint64_t)now_ms,
+                                            ID_EXPIRY_MS);
+    for (uint32_t i = 0; i < EXPIRY_BATCH && expire_oldest(transactions, now_ms - ID_EXPIRY_MS);)
+        i++;
+}
+
 bool transactions_make_room(struct transactions *transactions)
 {
     // The id's record is appended at once, so the space need not stay reserved.
@@ -561,10 +573,8 @@ static void sweep(struct timer *timer, uint64_t now_ns, void *context)
             transaction_store(at); // or in the next sweep
         transaction_advance(at);
     }
-    now_ms = (int64_t)cleaner_aging_time_ms(transactions->store->cleaner, (uint64_t)now_ms,
-                                            ID_EXPIRY_MS);
-    for (uint32_t i = 0; i < EXPIRY_BATCH && expire_oldest(transactions, now_ms - ID_EXPIRY_MS);)
-        i++;
+    if (now_ns >= broker->options.now_ns + RETURN_NS)
+        expire_idle(transactions, now_ms);
     forget_obsolete_ranges(transactions);
     transactions_schedule(transactions);
     transactions_answer(transactions);
