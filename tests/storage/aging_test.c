@@ -1,6 +1,5 @@
 // A wrong wall clock deletes nothing early, and keeps nothing for ever. After a long stop,
 // producers have time to return.
-#include "base/os/clock.h"
 #include "storage/log/maintenance/cleaner.h"
 #include "tests/storage/broker_rig.h"
 #include "tests/test.h"
@@ -172,17 +171,10 @@ static int64_t producer_id(struct broker_rig *rig, const char *name)
     return response->producer_id;
 }
 
-static void run_broker(struct broker_rig *rig, int64_t duration_ms)
-{
-    rig->now_ns += (uint64_t)duration_ms * NANOSECONDS_PER_MILLISECOND;
-    timer_wheel_advance(&rig->timers, rig->now_ns, NULL);
-    small_log_settle(&rig->log);
-}
-
-static int64_t offset_after(struct broker_rig *rig, int64_t duration_ms)
+static int64_t offset_after(struct broker_rig *rig, uint64_t duration_ms)
 {
     const int32_t index = 0;
-    run_broker(rig, duration_ms);
+    rig_pass(rig, duration_ms);
     return ASK(OFFSET_FETCH, offset_fetch, 7, span_of_string("g"),
                .topics = ONE(offset_fetch_request_topic, span_of_string("t"), {&index, 1}))
         ->PARTITION->committed_offset;
@@ -213,9 +205,9 @@ static void producers_have_an_hour_to_return_after_a_long_stop(void **state)
     const int64_t early = producer_id(rig, "early"), late = producer_id(rig, "late");
     rig->start_ms += 8 * DAY;
     rig_restart(rig);
-    run_broker(rig, 59 * MINUTE);
+    rig_pass(rig, 59 * MINUTE);
     assert_int_equal(producer_id(rig, "early"), early);
-    run_broker(rig, 2 * MINUTE);
+    rig_pass(rig, 2 * MINUTE);
     assert_int_equal(producer_id(rig, "early"), early);
     assert_int_not_equal(producer_id(rig, "late"), late);
 }

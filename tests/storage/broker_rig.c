@@ -84,6 +84,13 @@ static const void *decode(const struct broker_exchange *exchange)
     return response;
 }
 
+void rig_pass(struct broker_rig *rig, uint64_t ms)
+{
+    rig->now_ns += ms * NANOSECONDS_PER_MILLISECOND;
+    timer_wheel_advance(&rig->timers, rig->now_ns, NULL);
+    small_log_settle(&rig->log);
+}
+
 const void *rig_ask(struct broker_rig *rig, enum kafka_api api, int16_t version,
                     const void *request)
 {
@@ -102,9 +109,7 @@ const void *rig_ask(struct broker_rig *rig, enum kafka_api api, int16_t version,
     small_log_settle(&rig->log);
     for (rig->waited_ms = 0; !rig->answered; rig->waited_ms++) {
         assert_true(rig->waited_ms < WAIT_MAX_MS);
-        rig->now_ns += NANOSECONDS_PER_MILLISECOND;
-        timer_wheel_advance(&rig->timers, rig->now_ns, NULL);
-        small_log_settle(&rig->log);
+        rig_pass(rig, 1);
     }
     assert_false(rig->exchange.output.failed);
     const void *response = rig->exchange.output.piece_count > 0 ? decode(&rig->exchange) : NULL;

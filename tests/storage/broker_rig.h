@@ -29,6 +29,9 @@ int rig_teardown(void **state);
 // Cuts the power and starts a new broker on the same disk.
 void rig_restart(struct broker_rig *rig);
 
+// Moves the clock on, runs the timers that are due, and waits for the disk.
+void rig_pass(struct broker_rig *rig, uint64_t ms);
+
 // Returns the response, valid until the next request, or NULL if the broker sends none.
 const void *rig_ask(struct broker_rig *rig, enum kafka_api api, int16_t version,
                     const void *request);

@@ -1,7 +1,6 @@
 // The transaction coordinator, one request at a time. bank_test.c adds concurrency and crashes.
 #include <stdio.h>
 
-#include "base/os/clock.h"
 #include "storage/kafka/transactions/admin.h"
 #include "storage/log/format/format.h"
 #include "storage/log/partitions/isolation.h"
@@ -30,13 +29,6 @@ static int setup(void **state)
     rig_setup(state);
     rig = *state;
     return 0;
-}
-
-static void pass(uint64_t ms)
-{
-    rig->now_ns += ms * NANOSECONDS_PER_MILLISECOND;
-    timer_wheel_advance(&rig->timers, rig->now_ns, NULL);
-    small_log_settle(&rig->log);
 }
 
 static int16_t init(struct session *session, int32_t timeout_ms)
@@ -187,7 +179,7 @@ static void clean(void)
     for (uint32_t i = 0; i < 100; i++) {
         cleaner_retain(rig->log.store->cleaner, RIG_NOW_MS);
         cleaner_compact(rig->log.store->cleaner, RIG_NOW_MS, 1u << 20);
-        pass(10);
+        rig_pass(rig, 10);
     }
 }
 
@@ -218,7 +210,7 @@ static void readers_stop_at_the_oldest_open_transaction(void **state)
     assert_int_equal(end(&two, true), 0);
     write_record(&one, "a3");
     assert_int_equal(end(&one, true), 0);
-    pass(1000);
+    rig_pass(rig, 1000);
     for (uint32_t i = 0; i < 2; i++, rig_restart(rig)) {
         assert_string_equal(fetch(1, 0), "!a1 b1 c1 a2 A C a3 C");
         assert_string_equal(fetch(1, 2), "c1 !a2 A C a3 C");
@@ -371,9 +363,9 @@ static void transactions_and_ids_expire(void **state)
     struct session session = open_session("one");
     write_record(&session, "a1");
     rig_restart(rig);
-    pass(TIMEOUT_MS - 1000);
+    rig_pass(rig, TIMEOUT_MS - 1000);
     assert_string_equal(fetch(1, 0), "");
-    pass(2000);
+    rig_pass(rig, 2000);
     assert_int_equal(list_offset(1, -1), 2);
     assert_int_equal(end(&session, true), KAFKA_ERROR_PRODUCER_FENCED);
     assert_int_equal(broker_figures(rig->broker).expired_transactions, 1);
@@ -381,7 +373,7 @@ static void transactions_and_ids_expire(void **state)
     assert_int_equal(init(&recovered, TIMEOUT_MS), 0);
     assert_int_equal(init(&fresh, TIMEOUT_MS), 0);
     assert_int_equal(init(&session, TIMEOUT_MS), KAFKA_ERROR_PRODUCER_FENCED);
-    pass(7 * 24 * 3600 * 1000);
+    rig_pass(rig, 7 * 24 * 3600 * 1000);
     for (uint32_t i = 0; i < 2; i++, rig_restart(rig)) {
         assert_int_equal(end(&session, true), KAFKA_ERROR_INVALID_PRODUCER_ID_MAPPING);
         assert_memory_equal(fetch(1, 0), "!a1", 3);
@@ -474,9 +466,9 @@ static void a_full_log_waits_for_the_timeout(void **state)
     fill(1);
     clean();
     assert_int_equal(produce(NULL, "x1", 1), KAFKA_ERROR_KAFKA_STORAGE_ERROR);
-    pass(TIMEOUT_MS - 1000);
+    rig_pass(rig, TIMEOUT_MS - 1000);
     int64_t full = list_offset(0, -1); // has no marker yet
-    pass(2000);
+    rig_pass(rig, 2000);
     assert_int_equal(list_offset(1, -1), full + 1);
     clean();
     assert_int_equal(end(&session, true), KAFKA_ERROR_PRODUCER_FENCED);
@@ -522,7 +514,7 @@ static void compact(void)
 {
     for (uint32_t i = 0; i < 1000 && cleaner_compact(rig->log.store->cleaner, RIG_NOW_MS, 1u << 20);
          i++)
-        pass(1);
+        rig_pass(rig, 1);
 }
 
 // Retries while compaction makes space for the transaction.
@@ -616,10 +608,10 @@ static void the_longest_timeout_also_limits_open_transactions(void **state)
     broker_set_policy(rig->broker, (struct broker_policy){.max_transaction_timeout_ms = 2000});
     assert_int_equal(init(&other, 2001), KAFKA_ERROR_INVALID_TRANSACTION_TIMEOUT);
     broker_follow_clock(rig->broker, rig->now_ns, 2 * RIG_NOW_MS); // steps change no timeout
-    pass(1500);
+    rig_pass(rig, 1500);
     assert_string_equal(fetch(1, 0), "");
     broker_follow_clock(rig->broker, rig->now_ns, RIG_NOW_MS / 2);
-    pass(1000);
+    rig_pass(rig, 1000);
     assert_string_equal(fetch(1, 0), "!a1 A");
 }
 
@@ -635,7 +627,7 @@ static void an_operator_aborts_only_an_open_transaction(void **state)
     assert_int_equal(transactions_abort(broker_transactions(rig->broker), session.name, 0),
                      ERROR_NONE);
     assert_true(transactions_is_aborting(broker_transactions(rig->broker), session.name));
-    pass(0);
+    rig_pass(rig, 0);
     assert_false(transactions_is_aborting(broker_transactions(rig->broker), session.name));
     rig_restart(rig);
     assert_int_equal(end(&session, true), KAFKA_ERROR_PRODUCER_FENCED);
@@ -664,7 +656,7 @@ static void transactions_are_listed_and_described(void **state)
     listed = ASK(LIST_TRANSACTIONS, list_transactions, 1, .producer_id_filters = {&two.id, 1}, -1);
     assert_true(listed->transactions.count == 1 &&
                 span_equal(listed->transactions.items->state, span_of_string("Empty")));
-    for (uint32_t count = 0; count < 2; count++, pass(2000))
+    for (uint32_t count = 0; count < 2; count++, rig_pass(rig, 2000))
         assert_int_equal(
             ASK(LIST_TRANSACTIONS, list_transactions, 1, {states, 1}, .duration_filter_ms = 1000)
                 ->transactions.count,
